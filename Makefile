@@ -49,7 +49,7 @@ sim: ## simulate clusters that crash, split and move, and check every step (SEED
 crash: ## kill -9 a server hundreds of times while it is written to (KILLS=300)
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
 
-chaos: ## kill, stop and cut off stores while regions split, merge and move, and judge what clients saw (ROUNDS=200)
+chaos: ## kill, stop and cut off stores while regions split, merge and move, and check what clients saw (ROUNDS=200)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
 
 snapshot: ## measure the memory that a large snapshot takes in its sender and its receiver (MIB=256)

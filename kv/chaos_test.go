@@ -159,15 +159,15 @@ func (h *history) call(t *testing.T, id int, kv client.Raw, r request) {
 	h.operations = append(h.operations, porcupine.Operation{ClientId: id, Input: r, Call: called, Output: string(read), Return: returned})
 }
 
-// check fails unless the history is linearizable. It saves a picture of a history that is not.
+// check fails unless the history is linearizable. It saves a page of a history that is not.
 func (h *history) check(t *testing.T) {
 	t.Helper()
 	result, info := porcupine.CheckOperationsVerbose(register, h.relevant(), 5*time.Minute)
 	require.NotEqual(t, porcupine.Unknown, result, "porcupine could not check the history in time")
 	if result == porcupine.Illegal {
-		picture := filepath.Join(t.ArtifactDir(), "history.html")
-		assert.NoError(t, porcupine.VisualizePath(register, info, picture))
-		t.Fatalf("the history is not linearizable: see %s (kept with go test -artifacts); run it again with -seed %d", picture, *seed)
+		page := filepath.Join(t.ArtifactDir(), "history.html")
+		assert.NoError(t, porcupine.VisualizePath(register, info, page))
+		t.Fatalf("the history is not linearizable: see %s (kept with go test -artifacts); run it again with -seed %d", page, *seed)
 	}
 }
 

@@ -142,11 +142,11 @@ func readRun(root, file string) (*failedRun, error) {
 
 // visualizationOf returns the path of the visualization of a trace, or "".
 func visualizationOf(trace string) string {
-	picture := strings.TrimSuffix(trace, filepath.Ext(trace)) + ".html"
-	if _, err := os.Stat(picture); err != nil {
+	page := strings.TrimSuffix(trace, filepath.Ext(trace)) + ".html"
+	if _, err := os.Stat(page); err != nil {
 		return ""
 	}
-	return picture
+	return page
 }
 
 func readFailure(root, file string, fields map[string]string) (*failedRun, error) {

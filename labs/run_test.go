@@ -162,15 +162,15 @@ func TestDuplicateDeclarationIsExplained(t *testing.T) {
 }
 
 func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
-	here := worldTree(t, "17")
+	here := clusterTree(t, "17")
 	stages := []course.Stage{seededStage}
 	for seed, points := range map[uint64]int{16: 3, 17: 0} {
 		var out bytes.Buffer
-		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestWorlds", seed: seed}, grade.Options{Stages: stages})
+		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestClusters", seed: seed}, grade.Options{Stages: stages})
 		require.NoError(t, err, out.String())
 		assert.Equal(t, points, r.Points())
 	}
-	_, err := os.Stat(filepath.Join(here.Root, ".labs/traces/worlds-seed17.trace"))
+	_, err := os.Stat(filepath.Join(here.Root, ".labs/traces/clusters-seed17.trace"))
 	assert.NoError(t, err, "the trace was not kept")
 	last, err := report.ReadLast(here.Root)
 	require.NoError(t, err)

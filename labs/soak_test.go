@@ -20,11 +20,11 @@ import (
 )
 
 var seededStage = course.Stage{
-	ID: "9a", Project: 9, Title: "A world", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
-	Tests: []course.Test{{Name: "TestPlain", Points: 1}, {Name: "TestWorlds", Points: 3, Seeded: true}},
+	ID: "9a", Project: 9, Title: "A cluster", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
+	Tests: []course.Test{{Name: "TestPlain", Points: 1}, {Name: "TestClusters", Points: 3, Seeded: true}},
 }
 
-// seededTests fails with the seed in world.Bad and leaves a trace, which it can replay.
+// seededTests fails with the seed in cluster.Bad and leaves a trace, which it can replay.
 const seededTests = `package stage9a_test
 
 import (
@@ -35,7 +35,7 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/tiny/world"
+	"example.com/tiny/cluster"
 )
 
 var (
@@ -46,7 +46,7 @@ var (
 
 func TestPlain(t *testing.T) {}
 
-func TestWorlds(t *testing.T) {
+func TestClusters(t *testing.T) {
 	if *replay != "" {
 		text, err := os.ReadFile(*replay)
 		if err != nil {
@@ -54,41 +54,41 @@ func TestWorlds(t *testing.T) {
 		}
 		fmt.Println("the story of", strings.Count(string(text), "tick"), "ticks")
 		fmt.Println(strings.Repeat("a long line of it\n", 50_000))
-		if world.Bad != 0 {
+		if cluster.Bad != 0 {
 			t.Fatal("it broke again")
 		}
 		return
 	}
 	for s := *seed; s < *seed+*seeds; s++ {
-		if s != world.Bad {
+		if s != cluster.Bad {
 			continue
 		}
-		file := filepath.Join(os.TempDir(), "tinykv-traces", fmt.Sprintf("worlds-seed%d.trace", s))
+		file := filepath.Join(os.TempDir(), "tinykv-traces", fmt.Sprintf("clusters-seed%d.trace", s))
 		os.MkdirAll(filepath.Dir(file), 0o755)
-		trace := fmt.Sprintf("# trace of worlds, version 1\n# test: ./labs/tests/9a TestWorlds\n# seed: %d\ntick\ntick\n", s)
+		trace := fmt.Sprintf("# trace of clusters, version 1\n# test: ./labs/tests/9a TestClusters\n# seed: %d\ntick\ntick\n", s)
 		os.WriteFile(file, []byte(trace), 0o644)
-		picture := strings.TrimSuffix(file, ".trace") + ".html"
-		os.WriteFile(picture, []byte("<html>"), 0o644)
-		t.Fatalf("two leaders\n    trace:    %s\n    picture:  %s\n    replay:   go test ./labs/tests/9a -count=1 -run '^TestWorlds$' -seed=%d",
-			file, picture, s)
+		page := strings.TrimSuffix(file, ".trace") + ".html"
+		os.WriteFile(page, []byte("<html>"), 0o644)
+		t.Fatalf("two leaders\n    trace:    %s\n    picture:  %s\n    replay:   go test ./labs/tests/9a -count=1 -run '^TestClusters$' -seed=%d",
+			file, page, s)
 	}
 }
 `
 
-func worldTree(t *testing.T, bad string) *workspace.Tree {
+func clusterTree(t *testing.T, bad string) *workspace.Tree {
 	t.Helper()
 	root := t.TempDir()
 	err := overlay.Files{
-		"go.mod":                      []byte("module example.com/tiny\n\ngo 1.26\n"),
-		"world/world.go":              []byte("package world\n\nvar Bad uint64 = " + bad + "\n"),
-		"labs/tests/9a/world_test.go": []byte(seededTests),
+		"go.mod":                        []byte("module example.com/tiny\n\ngo 1.26\n"),
+		"cluster/cluster.go":            []byte("package cluster\n\nvar Bad uint64 = " + bad + "\n"),
+		"labs/tests/9a/cluster_test.go": []byte(seededTests),
 	}.WriteTo(root)
 	require.NoError(t, err)
 	return &workspace.Tree{Root: root}
 }
 
 func TestReplayOfASoakFailure(t *testing.T) {
-	here := worldTree(t, "17")
+	here := clusterTree(t, "17")
 	f := soakFlags{seeds: 60, jobs: 2, failures: 5}
 	tests := f.tests(seededStage)
 	require.Len(t, tests, 1)
@@ -96,16 +96,16 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	result, err := soakStage(t.Context(), &out, here, seededStage, tests, f)
 	require.NoError(t, err, out.String())
 	require.False(t, result.Good(), out.String())
-	const file = ".labs/soak/9a-TestWorlds-seed17.txt"
-	for _, want := range []string{"✗ TestWorlds seed 17: two leaders\n    go run ./labs replay " + file,
+	const file = ".labs/soak/9a-TestClusters-seed17.txt"
+	for _, want := range []string{"✗ TestClusters seed 17: two leaders\n    go run ./labs replay " + file,
 		"60 seeds run in", ", 1 failures"} {
 		assert.Contains(t, out.String(), want)
 	}
 	record, err := os.ReadFile(filepath.Join(here.Root, file))
 	require.NoError(t, err)
-	for _, want := range []string{"# replay: go run ./labs test 9a --run TestWorlds --seed 17\n",
-		"# trace: .labs/soak/worlds-seed17.trace\n", "trace:    .labs/soak/worlds-seed17.trace",
-		"# picture: .labs/soak/worlds-seed17.html\n", "picture:  .labs/soak/worlds-seed17.html"} {
+	for _, want := range []string{"# replay: go run ./labs test 9a --run TestClusters --seed 17\n",
+		"# trace: .labs/soak/clusters-seed17.trace\n", "trace:    .labs/soak/clusters-seed17.trace",
+		"# picture: .labs/soak/clusters-seed17.html\n", "picture:  .labs/soak/clusters-seed17.html"} {
 		assert.Contains(t, string(record), want)
 	}
 
@@ -115,14 +115,14 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	require.Equal(t, "17", fields["seed"])
 	kept, err := readRun(here.Root, filepath.Join(here.Root, fields["trace"]))
 	require.NoError(t, err)
-	require.Equal(t, filepath.Join(here.Root, ".labs/soak/worlds-seed17.html"), kept.visualization)
+	require.Equal(t, filepath.Join(here.Root, ".labs/soak/clusters-seed17.html"), kept.visualization)
 	kept.stage, kept.pkg = seededStage, "" // that the course does not have
 	out.Reset()
 	assert.Error(t, kept.replay(t.Context(), &out, here))
 	assert.Contains(t, out.String(), "the story of 2 ticks")
 	assert.Equal(t, 50_000, strings.Count(out.String(), "a long line"))
-	assert.Contains(t, out.String(), "9a TestWorlds: failed: it broke again")
-	outside := &failedRun{pkg: "./labs/tests/9a", test: "TestWorlds", trace: kept.trace}
+	assert.Contains(t, out.String(), "9a TestClusters: failed: it broke again")
+	outside := &failedRun{pkg: "./labs/tests/9a", test: "TestClusters", trace: kept.trace}
 	out.Reset()
 	assert.Error(t, outside.replay(t.Context(), &out, here))
 	assert.Contains(t, out.String(), "it broke again")
@@ -133,8 +133,8 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	assert.NotContains(t, out.String(), ".html")
 
 	// After the code is corrected, the replay passes.
-	mended := worldTree(t, "0")
-	for _, kept := range []*failedRun{kept, {stage: seededStage, test: "TestWorlds", seed: 17}} {
+	mended := clusterTree(t, "0")
+	for _, kept := range []*failedRun{kept, {stage: seededStage, test: "TestClusters", seed: 17}} {
 		out.Reset()
 		require.NoError(t, kept.replay(t.Context(), &out, mended))
 		assert.Contains(t, out.String(), ": passed")
@@ -147,14 +147,14 @@ func TestReplayOfASoakFailure(t *testing.T) {
 
 // One of the three stages has no seeded tests, and one does not compile.
 func TestSoakedStagesShareTheTime(t *testing.T) {
-	here := worldTree(t, "0")
+	here := clusterTree(t, "0")
 	plain, broken := seededStage, seededStage
 	plain.ID, plain.Tests = "9b", seededStage.Tests[:1]
 	broken.ID, broken.TestDir = "9c", "labs/tests/9c"
 	source := overlay.Files{"labs/tests/9c/broken_test.go": []byte("package stage9c_test\n\nvar x int = \"x\"\n")}
 	require.NoError(t, source.WriteTo(here.Root))
 	second := seededStage
-	second.ID, second.Title = "9d", "Another world"
+	second.ID, second.Title = "9d", "Another cluster"
 	stages := []course.Stage{broken, seededStage, plain, second}
 
 	var out bytes.Buffer
@@ -166,7 +166,7 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 		assert.True(t, regexp.MustCompile(want).MatchString(text))
 	}
 	assert.NotContains(t, text, "9b", "not the stages with seeds, in their order:\n%s", text)
-	assert.LessOrEqual(t, strings.Index(text, "9c A world"), strings.Index(text, "9a A world"),
+	assert.LessOrEqual(t, strings.Index(text, "9c A cluster"), strings.Index(text, "9a A cluster"),
 		"not the stages with seeds, in their order:\n%s", text)
 	out.Reset()
 	err = soakStages(t.Context(), &out, here, stages[1:], soakFlags{seeds: 20, jobs: 2})
@@ -175,11 +175,11 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 }
 
 func TestSoakReportsBuildErrors(t *testing.T) {
-	here := worldTree(t, "x")
+	here := clusterTree(t, "x")
 	var out bytes.Buffer
 	_, err := soakStage(t.Context(), &out, here, seededStage, seededStage.Tests[1:], soakFlags{seeds: 1, jobs: 1})
 	assert.Error(t, err)
-	assert.Contains(t, out.String(), "world/world.go:3:18: undefined: x")
+	assert.Contains(t, out.String(), "cluster/cluster.go:3:18: undefined: x")
 }
 
 func TestReplayRejectsOtherFiles(t *testing.T) {

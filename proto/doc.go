@@ -33,7 +33,7 @@
 //
 //  1. Every message, field, enum value and method, but for storepb's, is one of TiKV's, with the same name, number and
 //     type. The module in kv/interop compares them one by one with the original's descriptors.
-//  2. Every number that the original uses and we leave out is reserved, with its name in a comment, so nobody gives it
+//  2. Every number that the original uses and we leave out is reserved, with its name in a comment, so it never gets
 //     another meaning.
 //  3. Everything is explained in its .proto file; a test sees to that.
 //  4. The generated code matches its source; a test regenerates it in memory. After a change run `make proto`.

@@ -1,4 +1,4 @@
-// Many regions: what they cost while nobody uses them, how fast a cluster with them restarts, and what they cost a put.
+// Many regions: what they cost while they are idle, how fast a cluster with them restarts, and what they cost a put.
 
 package bench
 
@@ -80,7 +80,7 @@ func idle(b *testing.B, pids []int) float64 {
 	return 100 * float64(cpuOf(b, pids)-before) / float64(time.Since(begun))
 }
 
-// BenchmarkIdleRegions measures three stores with one region and with a thousand, while nobody uses them, and then the time from a
+// BenchmarkIdleRegions measures three stores with one region and with a thousand, while they are idle, and then the time from a
 // restart of all stores to the first answer.
 func BenchmarkIdleRegions(b *testing.B) {
 	c := startCluster(b, "lease")

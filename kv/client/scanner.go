@@ -4,7 +4,7 @@
 //	page page page   page page        page             page
 //	└ being read ┘   └──── the first page of each is read ahead ────
 //
-// A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a short scan sends no request in vain,
+// A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a short scan sends no needless request,
 // and a long one doesn't wait for each region.
 
 package client

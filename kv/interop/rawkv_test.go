@@ -28,7 +28,7 @@ var operations = []struct {
 	{"missing_key_is_nil_and_empty_value_is_not", missingKeyIsNil},
 	{"delete_removes_and_forgives", deleteRemoves},
 	{"batches_cross_the_client's_own_limits", batches},
-	{"ttl_is_told_and_kept", ttlIsToldAndKept},
+	{"ttl_is_reported_and_kept", ttlIsReportedAndKept},
 	{"expired_key_is_gone_from_every_read", expiredKeyIsGone},
 	{"delete_range_excludes_its_end", deleteRange},
 	{"scan_goes_up_from_start_inclusive_to_end_exclusive", scan},
@@ -136,7 +136,7 @@ func batches(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, string(keys[count-1]))
 }
 
-func ttlIsToldAndKept(t *testing.T, c *rawkv.Client) {
+func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 	check(t, c.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
 	check(t, c.Put(t.Context(), []byte("immortal"), []byte("v")))
 	check(t, c.PutWithTTL(t.Context(), []byte("reborn"), []byte("v"), 1000))

@@ -14,7 +14,7 @@ import (
 //     log does not know is created first (ensureLogExists);
 //   - Durability is Synced if the Ready has MustSync. Otherwise it keeps its value: another peer may need the sync;
 //   - Immediate and Deferred have the Ready's messages (buildMessages);
-//   - the fate of each received snapshot is decided (acceptSnapshot), also if the Ready has none: raft may have refused one.
+//   - each received snapshot is installed or discarded (acceptSnapshot), also if the Ready has none: raft may have refused one.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
 		return err

@@ -217,7 +217,7 @@ func TestRequestWaitsForALock(t *testing.T) {
 	srv.waiting(0)
 }
 
-// The request that is woken finds a newer version and fails. The next one must not wait for ever.
+// The request that is woken finds a newer version and fails. The next one must not wait forever.
 func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})

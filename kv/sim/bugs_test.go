@@ -420,7 +420,7 @@ var injectedBugs = []injectedBug{
 			return append(effects, store.Stopped{Err: errors.New("no reason")})
 		}
 		return effects
-	}}, []string{"halt"}},
+	}}, []string{"stop"}},
 
 	{"the log is removed at the end", Options{}, faultyStore{event: func(f *faultyStore, e store.Event) eventList {
 		if _, ok := e.(store.Stop); ok {

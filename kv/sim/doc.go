@@ -59,7 +59,7 @@
 //	bounded               waiting requests, snapshots, snapshot files and logs stay within their limits
 //	ticks                 a store asks for its next tick
 //	address               messages go to other stores of the cluster, and concern regions that exist
-//	halt                  a store only stops when it is asked to, or when a disk fails
+//	stop                  a store only stops when it is asked to, or when a disk fails
 //	restart               a store with intact disks starts
 //	liveness              after the faults a quorum makes progress within a time limit
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave no log

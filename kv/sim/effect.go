@@ -277,7 +277,7 @@ func (p *process) stopped(err error) {
 		}
 	}
 	if err != nil && p.diskErr == nil && !p.installFailed && !p.corrupted {
-		c.fail("halt", "store %d stops by itself: %v", p.id, err)
+		c.fail("stop", "store %d stops by itself: %v", p.id, err)
 	}
 	p.checkSnapshotsClosed()
 	if err == nil {

@@ -47,8 +47,8 @@ func (w *Scenario) replay(text string) (rafttest.Outcome, error) {
 
 func outcome(res Result) rafttest.Outcome {
 	out := rafttest.Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
-		State: res.State, Trace: func(test, world string) string {
-			trace := Trace{Test: test, Scenario: world, Seed: res.Seed, Decisions: res.Decisions}
+		State: res.State, Trace: func(test, scenario string) string {
+			trace := Trace{Test: test, Scenario: scenario, Seed: res.Seed, Decisions: res.Decisions}
 			if res.Err != nil {
 				trace.Failure = res.Err.Error() + "\n" + res.State
 			}

@@ -384,7 +384,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	}
 }
 
-// A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads for ever if it misses its removal.
+// A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads forever if it misses its removal.
 func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.DisableCheckQuorum = true }})
 	old := c.Elect(1)

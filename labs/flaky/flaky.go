@@ -193,7 +193,7 @@ func (r *runner) build(ctx context.Context, p *Record) ([]string, error) {
 
 // test runs the tests of a package once and returns those that failed.
 func (r *runner) test(ctx context.Context, p *Record) ([]string, error) {
-	output, err := os.Create(p.binary + ".txt") // a file, so that a process that is left over keeps nobody waiting
+	output, err := os.Create(p.binary + ".txt") // not a pipe, which a leftover process would keep open
 	if err != nil {
 		return nil, err
 	}

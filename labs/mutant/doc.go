@@ -20,7 +20,7 @@
 // Run builds one program that contains the changed functions of all entries, and selects one by an environment variable
 // (mutant schemata). Entries that change more than functions are built on their own.
 //
-// Mechanical returns mutants that nobody wrote: each function of a stage with one condition, operator or statement changed.
+// Mechanical generates mutants: each function of a stage with one condition, operator or statement changed.
 //
 // Invariants:
 //

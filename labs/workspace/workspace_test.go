@@ -152,12 +152,12 @@ func TestCreateWithoutGit(t *testing.T) {
 	require.NoError(t, os.Symlink(goCommand, filepath.Join(path, "go")))
 	clone := clone(t)
 	t.Setenv("PATH", path)
-	told := ""
+	output := ""
 	dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
-	require.NoError(t, clone.Create(t.Context(), dir, "1a", logTo(&told)))
+	require.NoError(t, clone.Create(t.Context(), dir, "1a", logTo(&output)))
 	_, err = os.Stat(filepath.Join(dir, ".git"))
 	assert.Error(t, err)
-	assert.Contains(t, told, "git is not installed")
+	assert.Contains(t, output, "git is not installed")
 	assert.True(t, find(t, dir).Learner, "it is no workspace")
 }
 

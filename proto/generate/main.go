@@ -4,7 +4,7 @@
 //
 // Two programs do the work, both pinned as tools in go.mod and run by `go tool`: protoc-gen-go writes the messages,
 // protoc-gen-go-grpc the services. What protoc would do for them, to parse and link the sources into descriptors, is
-// done here by protocompile. The generated files are committed, so that nobody who only builds needs any of this; a
+// done here by protocompile. The generated files are committed, so that a build needs none of this; a
 // test beside this file fails when they no longer match their source.
 package main
 

@@ -1,4 +1,4 @@
-// Systems without flock: the lock file excludes nobody.
+// Systems without flock: the lock file doesn't exclude other processes.
 
 //go:build !unix
 

@@ -75,7 +75,7 @@ func CheckContext(rc *kvrpcpb.Context) error {
 	return nil
 }
 
-// undeterminedMark begins the error string of a write of which nobody knows whether it takes effect. The public protocol has no
+// undeterminedMark begins the error string of a write whose outcome is unknown. The public protocol has no
 // kind of error for that, and a region error of no kind would make TiKV's client send the write again; at an error string it
 // gives up and tells its user, which is what should happen.
 const undeterminedMark = "undetermined: "

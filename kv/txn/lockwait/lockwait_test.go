@@ -74,7 +74,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 			}
 		}
 		for step := 0; len(held) > 0; step++ {
-			require.Less(t, step, 10000, "seed %d: transactions wait for ever", seed)
+			require.Less(t, step, 10000, "seed %d: transactions wait forever", seed)
 			ts := 1 + random.Uint64N(8)
 			keys, running := held[ts]
 			if !running || waiting[ts] {

@@ -285,7 +285,7 @@ var rules = map[string]string{
 	"replicas-equal":       once.Headline(),
 	"atomic-batch":         once.Headline(),
 	"restart":              once.Headline(),
-	"halt":                 "A store stopped with an error: it can't apply an entry (INV-2bb.11) or carry out a write.",
+	"stop":                 "A store stopped with an error: it can't apply an entry (INV-2bb.11) or carry out a write.",
 	"fresh":                together.Headline(),
 	"swap-atomic":          leads.Headline(),
 	"linearizable":         together.Headline(),

@@ -24,7 +24,7 @@ var rules = map[string]string{
 	"ticks":             broken(leaseEnds),
 	"liveness":          broken(linearizable),
 	"bounded":           broken(refusals),
-	"halt":              "A store stopped by itself. Reads and views never stop a store; the error names the cause.",
+	"stop":              "A store stopped by itself. Reads and views never stop a store; the error names the cause.",
 }
 
 func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }

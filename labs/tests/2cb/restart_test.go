@@ -183,7 +183,7 @@ var rules = map[string]string{
 	"acknowledged-applied": broken(together),
 	"snapshot":             broken(laggingFollower),
 	"disk":                 broken(logStart),
-	"halt":                 broken(logStart),
+	"stop":                 broken(logStart),
 }
 
 func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "." }

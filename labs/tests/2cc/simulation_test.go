@@ -18,7 +18,7 @@ var rules = map[string]string{
 	"replicas-equal":       onlyRegionChanges.Headline(),
 	"durable":              crashIsSafe.Headline(),
 	"restart":              crashIsSafe.Headline(),
-	"halt":                 crashIsSafe.Headline(),
+	"stop":                 crashIsSafe.Headline(),
 	"log-kept":             crashIsSafe.Headline(),
 	"monotone":             logContinues.Headline(),
 	"published-applied":    logContinues.Headline(),

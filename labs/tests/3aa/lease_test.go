@@ -243,18 +243,18 @@ func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
 	p := c.Elect(1)
 	slow := true // node 2, the first voter, acknowledges the removal later than node 3
-	var told []uint64
+	var targets []uint64
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
-			told = append(told, m.To)
+			targets = append(targets, m.To)
 		}
 		return m.Type == raft.MsgTimeoutNow || slow && m.Type == raft.MsgAppResp && m.From == 2
 	}
 	removeLeader(c, p)
-	c.Check(len(told) == 1 && told[0] == 3, "one TimeoutNow, to node 3", "to the nodes %v", told)
+	c.Check(len(targets) == 1 && targets[0] == 3, "one TimeoutNow, to node 3", "to the nodes %v", targets)
 	slow = false
 	c.Tick(2)
-	c.Check(!slices.Contains(told, 2), "none to node 2: the transfer to node 3 is in progress", "to the nodes %v", told)
+	c.Check(!slices.Contains(targets, 2), "none to node 2: the transfer to node 3 is in progress", "to the nodes %v", targets)
 }
 
 // A leader with a vote transfers leadership only on request.

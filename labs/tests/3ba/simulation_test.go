@@ -19,7 +19,7 @@ var rules = map[string]string{
 	"range":                nothingLeft.Headline(),
 	"one-answer":           answered.Headline(),
 	"one-lease":            answered.Headline(),
-	"halt":                 logGoesLast.Headline(),
+	"stop":                 logGoesLast.Headline(),
 	"log-kept":             logGoesLast.Headline(),
 	"acknowledged-applied": together.Headline(),
 	"state-machine-safety": together.Headline(),

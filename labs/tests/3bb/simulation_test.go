@@ -18,7 +18,7 @@ var rules = map[string]string{
 	"restart":              atomic.Headline(),
 	"durable":              ownLog.Headline(),
 	"log-kept":             ownLog.Headline(),
-	"halt":                 ownLog.Headline(),
+	"stop":                 ownLog.Headline(),
 	"fresh":                leaseEnds.Headline(),
 	"one-lease":            leaseEnds.Headline(),
 	"one-answer":           rerouted.Headline(),

@@ -23,7 +23,7 @@ var (
 		Says: "regions of the view never overlap: the one with the greater version wins"}
 	consistent = explain.Rule{ID: "INV-3ca.3",
 		Says: "an epoch has one range and one set of peers: a heartbeat that says otherwise is refused"}
-	told = explain.Rule{ID: "INV-3ca.4",
+	reported = explain.Rule{ID: "INV-3ca.4",
 		Says: "the result of a heartbeat says what has changed"}
 	found = explain.Rule{ID: "INV-3ca.5",
 		Says: "each known region is found by its keys, in their order"}

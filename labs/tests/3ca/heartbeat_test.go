@@ -110,7 +110,7 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 }
 
 func TestResultSaysWhatHasChanged(t *testing.T) {
-	h := newHarness(t, told)
+	h := newHarness(t, reported)
 	for _, step := range []struct{ text, want string }{
 		{"1 .-. 1/1 11 11 5", "{Meta:false Leader:true Removed:[]}"}, // the first leader
 		{"1 .-. 1/1 11 11 5", "{Meta:false Leader:false Removed:[]}"},
