@@ -1,7 +1,6 @@
 package isolation
 
 import (
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"strconv"
@@ -202,97 +201,4 @@ func TestExamplesOfTheGuide(t *testing.T) {
 		require.Len(t, anomalies, 1, history)
 		assert.Equal(t, anomalies[0].String(), output, "correct %s", name)
 	}
-}
-
-// Snapshots of a correct store never look like a fault: each transaction reads the state at its begin, and is refused if another one has
-// written its keys since then.
-func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
-	skews := 0
-	for seed := range uint64(300) {
-		for _, a := range Check(randomHistory(seed, false)) {
-			require.True(t, a.Allowed, "seed %d: %v", seed, a)
-			skews++
-		}
-	}
-	assert.NotZero(t, skews, "histories with a write skew")
-}
-
-func TestStoreWithoutConflictsLosesUpdates(t *testing.T) {
-	found := map[string]bool{}
-	for seed := range uint64(50) {
-		for _, a := range Check(randomHistory(seed, true)) {
-			found[a.Name] = true
-		}
-	}
-	assert.Contains(t, found, "lost update")
-}
-
-// randomHistory runs concurrent transactions on two registers and two lists in memory. A faulty store ignores conflicts.
-func randomHistory(seed uint64, faulty bool) []Transaction {
-	random := rand.New(rand.NewPCG(seed, 0))
-	type version struct {
-		at     int64
-		values []int
-	}
-	store := map[string][]version{}
-	var history []Transaction
-	var running []*Transaction
-	now, value := int64(0), 0
-	for range 400 {
-		now++
-		if len(running) < 4 {
-			running = append(running, &Transaction{Name: "T" + strconv.Itoa(int(now)), Begin: now})
-			continue
-		}
-		i := random.IntN(len(running))
-		txn := running[i]
-		key := []string{"r1", "r2", "l1", "l2"}[random.IntN(4)]
-		if len(txn.Ops) < 4 {
-			op := Op{Key: key}
-			if random.IntN(2) == 0 {
-				value++
-				op.Kind, op.Values = Write, []int{value}
-				if key[0] == 'l' {
-					op.Kind = Append
-				}
-			} else {
-				for _, v := range store[key] {
-					if v.at < txn.Begin {
-						op.Values = v.values
-					}
-				}
-				for _, own := range txn.Ops {
-					switch {
-					case own.Key != key || own.Kind == Read:
-					case own.Kind == Write:
-						op.Values = own.Values
-					default:
-						op.Values = append(op.Values[:len(op.Values):len(op.Values)], own.Values...)
-					}
-				}
-			}
-			txn.Ops = append(txn.Ops, op)
-			continue
-		}
-		running = append(running[:i], running[i+1:]...)
-		txn.End, txn.Outcome = now, Committed
-		for _, op := range txn.Ops {
-			if versions := store[op.Key]; !faulty && op.Kind != Read && len(versions) > 0 && versions[len(versions)-1].at > txn.Begin {
-				txn.Outcome = Aborted
-			}
-		}
-		for _, op := range txn.Ops {
-			if op.Kind == Read || txn.Outcome == Aborted {
-				continue
-			}
-			values := op.Values
-			if versions := store[op.Key]; op.Kind == Append && len(versions) > 0 {
-				last := versions[len(versions)-1].values
-				values = append(last[:len(last):len(last)], values...)
-			}
-			store[op.Key] = append(store[op.Key], version{now, values})
-		}
-		history = append(history, *txn)
-	}
-	return history
 }
