@@ -278,6 +278,9 @@ func (c *Cluster) receiveReply(a *attempt) {
 
 func (c *Cluster) retryLater(call *call) {
 	backoff := time.Duration(c.draw(drawBackoff, call.id, uint64(call.tries)) % uint64(tick))
+	if c.meter != nil {
+		backoff = measuredBackoff
+	}
 	c.at(c.now+backoff, event{kind: evRetry, call: call})
 }
 
@@ -381,7 +384,9 @@ func (c *Cluster) endCall(call *call) {
 		c.logf(nil, "client %d ends: %s", call.client.number, c.describeCall(call.attempt))
 	}
 	c.openCalls = slices.DeleteFunc(c.openCalls, isCall(call))
-	if !c.replaying {
+	if c.meter != nil {
+		c.transactors[call.client.number].resume()
+	} else if !c.replaying {
 		c.at(c.now+c.thinkTime(call.client), event{kind: evNextCall, client: call.client.number})
 	}
 }

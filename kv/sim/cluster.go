@@ -29,6 +29,7 @@ type Cluster struct {
 	model     *model
 	scheduler scheduler
 	history   history
+	meter     *meter // nil unless the run is a measurement
 
 	clients      []client
 	transactors  []*transactor

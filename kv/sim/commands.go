@@ -107,7 +107,7 @@ func (t *transactor) sendCommand(cmd *txnCommand, known *route) {
 	c := t.c
 	c.requests++
 	to := known.leader
-	if to == 0 || t.rnd.IntN(16) == 0 {
+	if to == 0 || c.meter == nil && t.rnd.IntN(16) == 0 {
 		to = 1 + t.rnd.Uint64N(uint64(len(c.processes)))
 	}
 	call := &call{id: c.requests, client: &t.client, kind: callCommand, command: cmd, start: c.now}
@@ -208,10 +208,18 @@ func (t *transactor) Timestamp(context.Context) (uint64, error) {
 	if t.isOver() {
 		return 0, errNoAnswer
 	}
-	t.wait(1 + time.Duration(t.rnd.Int64N(int64(tick/20))))
+	t.wait(t.schedulerLatency())
 	ts := t.c.scheduler.timestamp()
-	t.wait(1 + time.Duration(t.rnd.Int64N(int64(tick/20))))
+	t.wait(t.schedulerLatency())
 	return ts, nil
+}
+
+// schedulerLatency returns how long a message to or from the scheduler takes.
+func (t *transactor) schedulerLatency() time.Duration {
+	if m := t.c.meter; m != nil {
+		return m.RoundTrip / 2
+	}
+	return 1 + time.Duration(t.rnd.Int64N(int64(tick/20)))
 }
 
 // Now implements percolator.Cluster.

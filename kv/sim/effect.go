@@ -109,6 +109,9 @@ func (p *process) delayEffect(e store.Effect) bool {
 
 // effectDuration returns how long an effect blocks the loop.
 func (p *process) effectDuration(e store.Effect) time.Duration {
+	if m := p.c.meter; m != nil {
+		return m.charge(e)
+	}
 	switch e := e.(type) {
 	case store.WriteLog:
 		p.writing = true

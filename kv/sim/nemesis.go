@@ -35,6 +35,8 @@ func (c *Cluster) drawLimits() replica.Limits {
 // tick, tolerate 5 %.
 func (c *Cluster) maxDrift() int64 {
 	switch {
+	case c.meter != nil:
+		return 0
 	case c.opts.Bias != BiasClocks:
 		return 20_000
 	case c.opts.Raft.ReadMode == raft.ReadLease:

@@ -91,6 +91,9 @@ func (w *network) transmit(p *process, m *replica.Message) {
 
 // latency returns how long a message takes: a fraction of a tick, or for some messages up to 300 ticks.
 func (w *network) latency(chance uint64) time.Duration {
+	if m := w.c.meter; m != nil {
+		return m.RoundTrip / 2
+	}
 	if int(chance>>20%1000) < w.delayPerMille {
 		if chance>>40%50 == 0 {
 			return time.Duration(chance >> 10 % uint64(300*tick))

@@ -157,7 +157,7 @@ func (p *process) open() (core, error) {
 	}
 	opened, err := store.Open(store.Config{ClusterID: clusterID, StoreID: p.id, Log: p.raftLog, Data: p.engine,
 		Rand: rand.New(p.coreSource()), TickInterval: tick, Raft: p.c.opts.Raft, Limits: p.c.limits,
-		HibernateTicks: int(p.c.seed%3) * 10})
+		HibernateTicks: p.c.hibernateTicks()})
 	if err != nil {
 		return nil, err
 	}
@@ -165,6 +165,14 @@ func (p *process) open() (core, error) {
 		return p.c.wrapCore(p, opened), nil
 	}
 	return opened, nil
+}
+
+// hibernateTicks returns after how many idle ticks a region hibernates; 0: never.
+func (c *Cluster) hibernateTicks() int {
+	if c.meter != nil {
+		return c.meter.HibernateTicks
+	}
+	return int(c.seed%3) * 10
 }
 
 // bootstrap writes the initial peers of this store.
@@ -208,6 +216,9 @@ func (s fastElections) Uint64() uint64 {
 // chooseLoop decides how the driver of the store behaves in this incarnation.
 func (p *process) chooseLoop() {
 	p.maxEvents = math.MaxInt
+	if m := p.c.meter; m != nil && m.OneEventPerTurn {
+		p.maxEvents = 1
+	}
 	if chance := p.c.draw(drawLoop, p.id, uint64(p.incarnation)); p.c.faults {
 		p.maxEvents = []int{math.MaxInt, math.MaxInt, 4, 1}[chance%4]
 		p.eagerInbox = chance>>8%2 == 0

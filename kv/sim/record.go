@@ -105,7 +105,11 @@ func (c *Cluster) logf(p *process, format string, args ...any) {
 	if p != nil {
 		text = fmt.Sprintf("s%d %s", p.id, text)
 	}
-	c.eventLog = append(c.eventLog, fmt.Sprintf("%9.3f  %s", ticks(c.now), text))
+	at := ticks(c.now)
+	if c.meter != nil {
+		at = float64(c.now-measureFrom) / float64(time.Millisecond)
+	}
+	c.eventLog = append(c.eventLog, fmt.Sprintf("%9.3f  %s", at, text))
 }
 
 func ticks(d time.Duration) float64 { return float64(d) / float64(tick) }

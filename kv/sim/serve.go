@@ -124,7 +124,7 @@ func (p *process) read(a *attempt) {
 	if p.mayServeLeaseRead(a) {
 		a.leaseView = p.replica(a.region).view
 		chance := p.c.draw(drawLeaseRead, a.id)
-		if most := leaseReadDelays[chance%uint64(len(leaseReadDelays))]; most > 0 {
+		if most := leaseReadDelays[chance%uint64(len(leaseReadDelays))]; most > 0 && p.c.meter == nil {
 			a.atServer = true
 			delay := time.Duration(chance >> 8 % uint64(most))
 			p.c.at(p.c.now+delay, event{kind: evLeaseRead, process: p, incarnation: p.incarnation, attempt: a})
@@ -143,7 +143,8 @@ var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 // nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	r := p.replica(a.region)
-	return r.view.Region.Epoch == a.route.region.Epoch && r.holdsLease() && !p.paused() && p.c.draw(drawLeaseRead, a.id, 1)%4 > 0
+	return r.view.Region.Epoch == a.route.region.Epoch && r.holdsLease() && !p.paused() &&
+		(p.c.meter != nil || p.c.draw(drawLeaseRead, a.id, 1)%4 > 0)
 }
 
 // leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was checked.
@@ -188,7 +189,7 @@ func (p *process) afterRead(a *attempt, r reply) {
 	a.id = p.c.requests
 	p.waiting[a.id] = a
 	chance := p.c.draw(drawSwap, a.id)
-	if chance%4 > 0 {
+	if chance%4 > 0 || p.c.meter != nil {
 		p.write(a)
 		return
 	}

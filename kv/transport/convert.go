@@ -8,6 +8,8 @@ package transport
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/kv/snapshot"
@@ -60,6 +62,9 @@ func toFrame(messages []replica.Message) *storepb.Frame {
 	}
 	return frame
 }
+
+// FrameBytes returns the size of the encoded frame with these messages, without the headers of gRPC.
+func FrameBytes(messages []replica.Message) int { return proto.Size(toFrame(messages)) }
 
 // frameArena is the memory for the messages and entries of a frame.
 type frameArena struct {

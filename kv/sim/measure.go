@@ -1,0 +1,215 @@
+// Measurements: runs in which every delay is fixed and every fault is given. The invariants of each step are checked as in any run.
+
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/client/percolator"
+	"tinykv/kv/engine"
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+)
+
+const (
+	// measureFrom is when clients start. Leaders are in place by then, and the scheduler knows them. It lies between two ticks, so a
+	// short measurement counts no heartbeats.
+	measureFrom = 72*tick + tick/2
+
+	measuredKeys    = 64
+	measuredBackoff = 10 * time.Millisecond // of a client whose request was refused
+	maxPause        = 100 * tick            // without a successful operation; then the measurement fails
+)
+
+// meter is the state of a measurement.
+type meter struct {
+	Workload
+	c       *Cluster
+	result  Measurement
+	started int // operations
+	running int // clients, and their background work
+}
+
+// Measure runs a workload. Equal workloads give equal results on every machine. The error is a broken invariant.
+func Measure(w Workload) (Measurement, error) {
+	c := newCluster(1, Options{Regions: w.Regions, Clients: w.Clients, Keys: measuredKeys, Raft: w.Raft, NoFaults: true})
+	m := &meter{Workload: w, c: c}
+	c.meter, c.replaying = m, true // as in a replay, a crashed store stays down until a decision starts it
+	res := c.catch(func() {
+		m.prepare()
+		m.run()
+	})
+	m.result.Counts, m.result.EventLog = res.Counts, res.EventLog
+	slices.Sort(m.result.Latencies)
+	return m.result, res.Err
+}
+
+// prepare starts the stores and places the leaders.
+func (m *meter) prepare() {
+	c := m.c
+	for _, p := range c.processes {
+		p.start()
+	}
+	for at := 25 * tick; at < 60*tick; at += 10 * tick {
+		c.runUntil(at)
+		for i := range uint64(m.Regions) {
+			if leader, to := c.leader(i+1), i%3+1; leader != nil && leader.p.id != to {
+				c.do(Decision{Verb: VerbTransferLeader, Region: i + 1, Store: leader.p.id, To: to})
+			}
+		}
+	}
+	c.runUntil(measureFrom)
+	c.counts, m.result, c.opts.LogEvents = Counts{}, Measurement{}, m.LogEvents
+}
+
+// runUntil processes the events before a time.
+func (c *Cluster) runUntil(end time.Duration) {
+	for c.at(end, event{kind: evReplayed}); c.now < end; {
+		c.step()
+	}
+}
+
+func (m *meter) run() {
+	c := m.c
+	c.list = m.Faults
+	for i := range m.Faults {
+		c.at(c.now+m.Faults[i].At, event{kind: evDecision})
+	}
+	for i := range m.Clients {
+		m.spawn(func(t *transactor) { m.runClient(t, i) })
+	}
+	for m.running > 0 {
+		if c.step(); c.now-measureFrom-m.result.Elapsed > maxPause {
+			c.fail("liveness", "no operation has succeeded for %v", maxPause)
+		}
+	}
+	c.runUntil(c.now + m.RoundTrip + 2*m.Sync) // the slower follower finishes
+}
+
+// spawn runs body as a coroutine. The measurement lasts until it has returned.
+func (m *meter) spawn(body func(*transactor)) {
+	m.running++
+	m.c.at(m.c.now, event{kind: evTransactor, transactor: m.c.newTransactor(func(t *transactor) {
+		t.deadline = never
+		body(t)
+		m.running--
+	})})
+}
+
+// runClient runs the operations of the i-th client.
+func (m *meter) runClient(t *transactor, i int) {
+	c := m.c
+	for !t.stopped && (m.started < m.Operations || m.Operations == 0 && m.result.Elapsed < m.Duration) {
+		m.started++
+		if m.Think > 0 {
+			t.wait(1 + time.Duration(t.rnd.Int64N(int64(m.Think))))
+		}
+		began := c.now
+		if m.Operation == OpTransaction {
+			m.transact(t)
+		} else {
+			m.call(t, i)
+		}
+		r := &m.result
+		r.Latencies = append(r.Latencies, c.now-began)
+		r.LongestPause = max(r.LongestPause, c.now-measureFrom-r.Elapsed)
+		r.Elapsed = c.now - measureFrom
+	}
+}
+
+// keyIn returns a key of the i-th region, counted from 0.
+func (m *meter) keyIn(i int) int { return i*(measuredKeys+1)/m.Regions + 1 }
+
+// call puts or gets a key for the i-th client. After a timeout it tries the next store, until it succeeds.
+func (m *meter) call(t *transactor, i int) {
+	c := m.c
+	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.keyIn(i % m.Regions)}, For: maxPause}
+	if m.Operation == OpPut {
+		d.What = "put"
+	}
+	if len(m.Faults) > 0 {
+		d.For = 2*tick + 4*(m.RoundTrip+m.Sync)
+	}
+	d.Store = max(1, c.locate(&c.clients[i], c.keyspace.name(d.Keys[0])).leader)
+	for ; !t.stopped; d.Store = d.Store%3 + 1 {
+		d.Value = c.lastCall + 1
+		call := c.startCall(&d)
+		if t.wait(0); call.err == nil {
+			return
+		}
+	}
+}
+
+// transact commits a transaction. As in a real client, the remaining locks are released in the background.
+func (m *meter) transact(t *transactor) {
+	check := func(err error) {
+		if err != nil {
+			m.c.fail("liveness", "a transaction without conflicts fails: %v", err)
+		}
+	}
+	ctx := context.Background()
+	core, err := percolator.Begin(ctx, t)
+	if t.stopped {
+		return
+	}
+	check(err)
+	for i := range m.Regions {
+		check(core.Set(fmt.Appendf(nil, "%s %d", m.c.keyspace.name(m.keyIn(i)), core.TS), []byte("value")))
+	}
+	if _, err = core.Commit(ctx, m.Commit); !t.stopped {
+		check(err)
+	}
+	if core.Unfinished() {
+		m.spawn(func(background *transactor) {
+			core.Cluster = background
+			if err := core.Finish(ctx); !background.stopped {
+				check(err)
+			}
+		})
+	}
+}
+
+// charge returns how long an effect blocks the loop, and counts its frames.
+func (m *meter) charge(e store.Effect) (d time.Duration) {
+	switch e := e.(type) {
+	case store.WriteLog:
+		if e.Durability == engine.Synced {
+			d = m.Sync
+		}
+	case store.WriteData:
+		d = m.Apply
+	case store.Answer:
+		for i := range e.Answers {
+			if e.Answers[i].Read {
+				d += m.Read
+			}
+		}
+	case store.Send:
+		for _, frame := range m.frames(e.Messages) {
+			d += m.Frame + time.Duration(len(frame))*m.Message
+			m.result.Frames++
+			if m.FrameBytes != nil {
+				m.result.Bytes += m.FrameBytes(frame)
+			}
+		}
+	}
+	return d
+}
+
+// frames divides messages into frames.
+func (m *meter) frames(messages []replica.Message) (frames [][]replica.Message) {
+	if m.OneMessagePerFrame {
+		return slices.Collect(slices.Chunk(messages, 1))
+	}
+	for _, msg := range messages {
+		i := slices.IndexFunc(frames, func(f []replica.Message) bool { return f[0].To.StoreID == msg.To.StoreID })
+		if i < 0 {
+			i, frames = len(frames), append(frames, nil)
+		}
+		frames[i] = append(frames[i], msg)
+	}
+	return frames
+}

@@ -1,0 +1,32 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sim"
+)
+
+func onePut() sim.Workload {
+	return sim.Workload{Costs: sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond}, Regions: 1, Clients: 1, Operations: 1}
+}
+
+func TestMeasuredPutTakesTwoRoundTripsAndOneSync(t *testing.T) {
+	m, err := sim.Measure(onePut())
+	require.NoError(t, err)
+	assert.Equal(t, []time.Duration{21 * time.Millisecond}, m.Latencies)
+	assert.Equal(t, 4, m.Messages)
+	assert.Equal(t, 3, m.LogSyncs)
+}
+
+func TestMeasurementWithoutAQuorumFails(t *testing.T) {
+	for _, op := range []sim.Operation{sim.OpPut, sim.OpTransaction} {
+		w := onePut()
+		w.Operation, w.Faults = op, []sim.Decision{{Verb: sim.VerbCrash, Store: 2}, {Verb: sim.VerbCrash, Store: 3}}
+		_, err := sim.Measure(w)
+		assert.ErrorContains(t, err, "no operation has succeeded")
+	}
+}
