@@ -4,6 +4,7 @@
 //	go run ./kv serve --data-dir /tmp/store --scheduler HOST:PORT     a store of a cluster
 //	go run ./kv shell                                                 talk to it
 //	go run ./kv play                                                  a cluster of three and a shell, on a temporary directory
+//	go run ./kv certs tls 127.0.0.1                                   certificates for a cluster with TLS
 //
 // This package has flags and commands only. The server is package node, the cluster of play is package play.
 package main
@@ -36,7 +37,7 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(newServeCommand(), newShellCommand(), newPlayCommand())
+	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newPlayCommand())
 	return root
 }
 

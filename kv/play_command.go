@@ -145,7 +145,7 @@ func runPlay(ctx context.Context, f playFlags, t terminal) (err error) {
 			fmt.Fprintf(t.out, clusterGreeting, f.stores, cluster.SchedulerAddr(), os.Args[0], url)
 		}
 	}
-	err = t.run(ctx, newShell(c, t, f.asJSON, defaultCommandTimeout, processes{cluster}), nil)
+	err = t.run(ctx, newShell(c, nil, t, f.asJSON, defaultCommandTimeout, processes{cluster}), nil)
 	if cause := context.Cause(ctx); ctx.Err() != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
@@ -164,7 +164,7 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 			return "", err
 		}
 		var output bytes.Buffer
-		s := newShell(c, terminal{out: &output, err: &output}, false, defaultCommandTimeout, processes{cluster})
+		s := newShell(c, nil, terminal{out: &output, err: &output}, false, defaultCommandTimeout, processes{cluster})
 		err = s.RunOnce(ctx, words)
 		return output.String(), err
 	}

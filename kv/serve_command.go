@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
 	"tinykv/kv/play"
+	"tinykv/kv/security"
 	"tinykv/raft"
 )
 
@@ -42,6 +43,7 @@ var readModes = map[string]raft.ReadMode{"lease": raft.ReadLease, "index": raft.
 // serveFlags are the flags of serve.
 type serveFlags struct {
 	node.Config
+	certificates                           security.Files
 	configFile, reads, logLevel, logFormat string
 	exitWithParent                         bool
 }
@@ -96,6 +98,7 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute, "time between two removals of expired pairs from the disk")
 	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn, error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "format of the log on the standard error: text, json")
+	f.certificates.AddFlags(flags)
 
 	flags.StringSliceVar(&f.Schedulers, schedulerFlag, nil, "addresses of the cluster's scheduler")
 	flags.StringToStringVar(&f.Labels, "labels", nil, "where the store is, such as zone=eu1,host=h7: see --location-labels of the scheduler")
@@ -122,6 +125,9 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 		}
 	}
 	if f.Logger, err = newLogger(cmd.ErrOrStderr(), f.logLevel, f.logFormat); err != nil {
+		return err
+	}
+	if f.TLS, err = f.certificates.Load(); err != nil {
 		return err
 	}
 	mode, ok := readModes[f.reads]

@@ -17,6 +17,7 @@ import (
 
 	"tinykv/kv/admin"
 	"tinykv/kv/client"
+	"tinykv/kv/security"
 	"tinykv/kv/shell"
 )
 
@@ -30,6 +31,7 @@ const (
 
 func newShellCommand() *cobra.Command {
 	var schedulers []string
+	var certificates security.Files
 	var asJSON bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -46,7 +48,11 @@ pipe, it reports each command that fails with the number of its line, and exits 
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM)
 			defer stop()
-			c, err := client.New(client.Options{Scheduler: schedulers})
+			tls, err := certificates.Load()
+			if err != nil {
+				return err
+			}
+			c, err := client.New(client.Options{Scheduler: schedulers, DialOptions: tls.DialOptions()})
 			if err != nil {
 				return err
 			}
@@ -57,12 +63,13 @@ pipe, it reports each command that fails with the number of its line, and exits 
 				}
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
-			return t.run(ctx, newShell(c, t, asJSON, timeout, nil), args)
+			return t.run(ctx, newShell(c, tls, t, asJSON, timeout, nil), args)
 		},
 	}
 	cmd.Flags().StringSliceVar(&schedulers, schedulerFlag, []string{"127.0.0.1:2379"}, "addresses of the scheduler")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print each result as a line of JSON")
 	cmd.Flags().DurationVar(&timeout, "timeout", defaultCommandTimeout, "time limit of one command")
+	certificates.AddFlags(cmd.Flags())
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	return cmd
 }
@@ -82,11 +89,11 @@ type terminal struct {
 }
 
 func newShell(
-	c *client.Client, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
+	c *client.Client, tls *security.TLS, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
 ) *shell.Shell {
 	return shell.New(shell.Options{
 		KV: func(cf string) shell.KV { return c.Raw().CF(cf) }, Transactions: c,
-		Cluster: c.Scheduler(), Regions: admin.Regions{Scheduler: c.Scheduler()}, Processes: processes,
+		Cluster: c.Scheduler(), Regions: admin.Regions{Scheduler: c.Scheduler(), TLS: tls}, Processes: processes,
 		Out: t.out, Err: t.err, JSON: asJSON, Timeout: timeout,
 	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/kv/listener"
+	"tinykv/kv/security"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/node"
 	"tinykv/scheduler/server"
@@ -39,6 +40,7 @@ const (
 type options struct {
 	node.Config
 	listen         urlFlag
+	certificates   security.Files
 	recoverCluster uint64
 	recoverAfter   time.Time
 }
@@ -78,6 +80,16 @@ func newCommand() *cobra.Command {
 			if !o.recoverAfter.IsZero() && o.recoverCluster == 0 {
 				return errors.New("--recover-after has no effect without --recover-cluster ID")
 			}
+			var err error
+			if o.TLS, err = o.certificates.Load(); err != nil {
+				return err
+			}
+			if !cmd.Flags().Changed("listen-client-urls") {
+				o.listen[0].Scheme = o.TLS.Scheme()
+			}
+			if err := o.TLS.CheckScheme(o.listen.String()); err != nil {
+				return err
+			}
 			return run(cmd.Context(), o, cmd.OutOrStdout())
 		},
 	}
@@ -91,6 +103,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.InitialCluster, "initial-cluster", "", "all schedulers of a new cluster: `NAME=URL,...`")
 	flags.StringVar(&o.InitialClusterState, "initial-cluster-state", "new", "new, or existing to join a cluster that runs")
 	flags.StringVar(&o.InitialClusterToken, "initial-cluster-token", "", "`TOKEN` that tells clusters with the same URLs apart")
+	o.certificates.AddFlags(flags)
 	flags.Var(&o.API, "api", "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw (raw pairs only, whose "+
 		"regions split at any key); it can't be changed later")
 	flags.IntVar(&o.Balance.Replicas, "max-replicas", 3, "replicas of each region, an odd number")
@@ -124,8 +137,8 @@ type urlFlag []url.URL
 
 func (f *urlFlag) Set(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
-		return errors.New("use http://HOST:PORT")
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Port() == "" || strings.Trim(u.Path, "/") != "" {
+		return errors.New("use http://HOST:PORT, or https://HOST:PORT with TLS")
 	}
 	*f = urlFlag{{Scheme: u.Scheme, Host: u.Host}}
 	return nil
@@ -150,7 +163,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	defer lis.Close()
 	o.Listener = lis
 	if len(o.AdvertiseClientURLs) == 0 {
-		o.AdvertiseClientURLs = []url.URL{{Scheme: "http", Host: lis.Addr().String()}}
+		o.AdvertiseClientURLs = []url.URL{{Scheme: o.TLS.Scheme(), Host: lis.Addr().String()}}
 	}
 	if err := server.CheckURL(o.AdvertiseClientURLs[0].String()); err != nil {
 		return fmt.Errorf("%w: set --advertise-client-urls", err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tinykv/kv/region"
+	"tinykv/kv/security"
 	scheduler "tinykv/scheduler/client"
 )
 
@@ -25,6 +26,7 @@ type Scheduler interface {
 // Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the change. Errors are one line.
 type Regions struct {
 	Scheduler Scheduler
+	TLS       *security.TLS // nil: plain connections
 }
 
 // retryPause is the time between two attempts. A new leader reports itself at once.
@@ -178,7 +180,7 @@ func (r Regions) command(ctx context.Context, regionID uint64, path, name string
 		if err != nil {
 			return err
 		}
-		if err := Command(ctx, leader.Store.StatusAddress, path, args); err != nil {
+		if err := Command(ctx, r.TLS, leader.Store.StatusAddress, path, args); err != nil {
 			return fmt.Errorf("store %d: %w", leader.Store.ID, err)
 		}
 		return nil
@@ -219,7 +221,7 @@ func (r Regions) Status(ctx context.Context) (map[uint64]RegionStatus, error) {
 	answers := make(chan Status)
 	for _, info := range stores {
 		go func() {
-			status, _ := StoreStatus(ctx, info.Store.StatusAddress) // without regions after an error
+			status, _ := StoreStatus(ctx, r.TLS, info.Store.StatusAddress) // without regions after an error
 			answers <- status
 		}()
 	}

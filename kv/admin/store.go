@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"tinykv/kv/security"
 )
 
 // Status is the answer of a store to GET /status.
@@ -61,24 +63,24 @@ const storeLimit = 10 * time.Second
 var ErrRetry = errors.New("try again")
 
 // StoreStatus asks the store with a status address for its status.
-func StoreStatus(ctx context.Context, addr string) (status Status, err error) {
-	err = call(ctx, http.MethodGet, addr+"/status", func(body io.Reader) error { return json.NewDecoder(body).Decode(&status) })
+func StoreStatus(ctx context.Context, tls *security.TLS, addr string) (status Status, err error) {
+	err = call(ctx, tls, http.MethodGet, addr+"/status", func(body io.Reader) error { return json.NewDecoder(body).Decode(&status) })
 	return status, err
 }
 
 // Command sends a command such as "/peers/add" to a status address. Errors: ErrRetry; otherwise the text says what is wrong.
-func Command(ctx context.Context, addr, path string, args url.Values) error {
-	return call(ctx, http.MethodPost, addr+path+"?"+args.Encode(), func(io.Reader) error { return nil })
+func Command(ctx context.Context, tls *security.TLS, addr, path string, args url.Values) error {
+	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), func(io.Reader) error { return nil })
 }
 
-func call(ctx context.Context, method, target string, read func(io.Reader) error) error {
+func call(ctx context.Context, tls *security.TLS, method, target string, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, storeLimit)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+target, nil)
+	req, err := http.NewRequestWithContext(ctx, method, tls.Scheme()+"://"+target, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Transport: tls.Transport()}).Do(req)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRetry, err)
 	}

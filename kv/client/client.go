@@ -44,7 +44,7 @@ type Options struct {
 	Connections int // to each store; 0 means DefaultConnections
 
 	Seed        uint64            // of the backoff; 0: random
-	DialOptions []grpc.DialOption // additional ones; for tests
+	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
 }
 
 // Errors beyond those of the context. Test with errors.Is.

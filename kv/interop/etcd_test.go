@@ -15,9 +15,9 @@ import (
 	"tinykv/kv/interop/process"
 )
 
-func etcdClient(t *testing.T, schedulers ...string) *clientv3.Client {
+func etcdClient(t *testing.T, certificates *process.Certificates, schedulers ...string) *clientv3.Client {
 	t.Helper()
-	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt})
+	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt, TLS: certificates.Config()})
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
 	return client
@@ -25,7 +25,7 @@ func etcdClient(t *testing.T, schedulers ...string) *clientv3.Client {
 
 func TestEtcdClient(t *testing.T) {
 	server := start(t, "pebble")
-	etcd := etcdClient(t, server.Scheduler)
+	etcd := etcdClient(t, nil, server.Scheduler)
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
 	defer cancel()
 
@@ -49,13 +49,19 @@ func TestEtcdClient(t *testing.T) {
 
 func TestClientsAndStoresFollowTheSchedulersLeader(t *testing.T) {
 	t.Parallel() // it mostly waits
-	cluster := startClusterWith(t, process.ClusterOptions{Schedulers: 3})
+	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3})
+}
+
+// killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when the leader of the schedulers is killed.
+func killSchedulerLeaders(t *testing.T, o process.ClusterOptions) {
+	cluster := startClusterWith(t, o)
 	store := transactional(t, cluster.Schedulers()...)
-	etcd := etcdClient(t, cluster.Schedulers()...)
+	etcd := etcdClient(t, o.TLS, cluster.Schedulers()...)
 	pd := store.GetPDClient()
 	last := uint64(0)
 	for range 2 {
-		cluster.KillScheduler(strings.TrimPrefix(pd.GetLeaderURL(), "http://"))
+		_, leader, _ := strings.Cut(pd.GetLeaderURL(), "://")
+		cluster.KillScheduler(leader)
 		killed := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*recovery)
 		commitPairs(t, store, "k", "v")

@@ -17,6 +17,8 @@ import (
 	"github.com/tikv/client-go/v2/tikv"
 	"github.com/tikv/client-go/v2/txnkv"
 	"github.com/tikv/client-go/v2/txnkv/transaction"
+
+	"tinykv/kv/interop/process"
 )
 
 func TestTransactions(t *testing.T) {
@@ -206,9 +208,10 @@ func testDeadlock(t *testing.T, store *tikv.KVStore) {
 	assert.ErrorAs(t, errors.Join(<-answers, <-answers), &deadlock)
 }
 
+func TestDeadlockOverTwoStores(t *testing.T) { testDeadlockOverTwoStores(t, startCluster(t)) }
+
 // The two locked keys are in regions that different stores lead, so neither store sees the whole circle.
-func TestDeadlockOverTwoStores(t *testing.T) {
-	cluster := startCluster(t)
+func testDeadlockOverTwoStores(t *testing.T, cluster *process.Cluster) {
 	store := transactional(t, cluster.Scheduler)
 	created, err := store.SplitRegions(t.Context(), keysOf("deadlock/b"), false, nil)
 	check(t, err)

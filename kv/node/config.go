@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tinykv/kv/engine/open"
+	"tinykv/kv/security"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )
@@ -28,6 +29,8 @@ type Config struct {
 
 	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts of the addresses.
 	AdvertiseHost string
+
+	TLS *security.TLS // of all connections; nil: plain ones
 
 	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a standalone store: a cluster of its
 	// own, without replicas, whose scheduler listens on SchedulerAddr.
@@ -130,6 +133,9 @@ func (c *Config) checkAddresses() error {
 		}
 		if err := checkHost(host); err != nil && c.AdvertiseHost == "" {
 			return fmt.Errorf("--%s %s: %w; set --advertise-host to the name or address of this machine", l.flag, l.addr, err)
+		}
+		if err := c.TLS.CheckHost(cmp.Or(c.AdvertiseHost, host)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -41,7 +41,7 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcLimit)
 	defer cancel()
-	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1})
+	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1, DialOptions: n.cfg.TLS.DialOptions()})
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"tinykv/kv/datadir"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/security"
 	"tinykv/scheduler/client"
 )
 
@@ -43,6 +44,7 @@ var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 // membership is a store's part in its cluster.
 type membership struct {
 	scheduler *client.Client
+	tls       *security.TLS
 	dir       *datadir.Dir
 	data      engine.Engine
 	self      client.Store // without the id
@@ -60,13 +62,13 @@ type membership struct {
 }
 
 func (n *Node) newMembership(kind string, data engine.Engine) (*membership, error) {
-	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID})
+	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID, DialOptions: n.cfg.TLS.DialOptions()})
 	if err != nil {
 		return nil, err
 	}
 	n.onClose(func(context.Context) error { return pd.Close() })
 	m := &membership{
-		scheduler: pd, dir: n.dir, data: data, log: n.cfg.Logger,
+		scheduler: pd, tls: n.cfg.TLS, dir: n.dir, data: data, log: n.cfg.Logger,
 		self:            client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
 		learnersChanged: make(chan struct{}, 1), addresses: map[uint64]string{},
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -281,7 +282,7 @@ func (n *Node) serve(s storage, p ports) {
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
 	}
 	if !n.cfg.standalone() {
-		deadlocks := deadlock.NewClient(n.membership.deadlockDetector)
+		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.TLS.DialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
 		options.Deadlock = deadlocks.Detect
 	}
@@ -299,7 +300,7 @@ func (n *Node) serve(s storage, p ports) {
 	s.register(g, page)
 
 	go func() {
-		if err := g.Serve(p.store); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+		if err := g.Serve(n.cfg.TLS.Listener(p.store)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			n.fail(fmt.Errorf("serve the store on %s: %w", p.store.Addr(), err))
 		}
 	}()
@@ -331,9 +332,11 @@ func (n *Node) serve(s storage, p ports) {
 }
 
 func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
-	page := &http.Server{Handler: handler, ReadHeaderTimeout: listener.HandshakeTimeout}
+	page := &http.Server{
+		Handler: handler, ReadHeaderTimeout: listener.HandshakeTimeout, ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelWarn),
+	}
 	go func() {
-		if err := page.Serve(lis); err != nil && !errors.Is(err, http.ErrServerClosed) {
+		if err := page.Serve(n.cfg.TLS.Listener(lis)); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			n.fail(fmt.Errorf("serve the status page on %s: %w", lis.Addr(), err))
 		}
 	}()

@@ -102,7 +102,7 @@ func (m *membership) storeStatus(ctx context.Context, storeID uint64) (status ad
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	if info, err := m.scheduler.Store(ctx, storeID); err == nil {
-		status, _ = admin.StoreStatus(ctx, info.Store.StatusAddress)
+		status, _ = admin.StoreStatus(ctx, m.tls, info.Store.StatusAddress)
 	}
 	return status
 }

@@ -84,6 +84,7 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger,
+				Network: transport.GRPC(n.cfg.TLS.DialOptions()...),
 			}, diskSpaceGuard{r, func() (uint64, uint64) { return diskSpace(n.dir.Snapshots()) }})
 			return s.transport
 		},

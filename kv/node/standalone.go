@@ -68,8 +68,8 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 // startScheduler starts the scheduler in this process.
 func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	s, err := scheduler.Start(ctx, scheduler.Config{
-		Listener: lis, DataDir: n.dir.Scheduler(), AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: n.SchedulerAddr()}},
-		API: n.cfg.API, Logger: n.cfg.Logger,
+		Listener: lis, DataDir: n.dir.Scheduler(), AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
+		TLS: n.cfg.TLS, API: n.cfg.API, Logger: n.cfg.Logger,
 	})
 	if err != nil {
 		return err

@@ -83,11 +83,11 @@ func (c *Cluster) Command(ctx context.Context, to uint64, path string, about uin
 func (s *store) askStatus(ctx context.Context) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
-	return admin.StoreStatus(ctx, s.status.string)
+	return admin.StoreStatus(ctx, nil, s.status.string)
 }
 
 func (s *store) command(ctx context.Context, path string, about uint64) error {
-	if err := admin.Command(ctx, s.status.string, path, url.Values{"store": {strconv.FormatUint(about, 10)}}); err != nil {
+	if err := admin.Command(ctx, nil, s.status.string, path, url.Values{"store": {strconv.FormatUint(about, 10)}}); err != nil {
 		return fmt.Errorf("store %d: %w", s.id, err)
 	}
 	return nil

@@ -42,7 +42,7 @@ var (
 type Options struct {
 	Addrs       []string          // required: addresses of schedulers, host:port or http://host:port
 	ClusterID   uint64            // 0: that of the first scheduler that responds
-	DialOptions []grpc.DialOption // additional options, for tests
+	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
 }
 
 // Client calls the schedulers of one cluster. All methods may be called from any goroutine.

@@ -90,9 +90,9 @@ func (c *Client) timeoutError(what string, ctx context.Context, last error) erro
 	if s, ok := status.FromError(last); ok {
 		text = s.Message()
 	}
-	return serverError{
-		fmt.Sprintf("%s: no response from a scheduler at %s (%s): is it running, and is the address right?", what, addrs,
-			text),
-		ctx.Err(),
+	advice := "is it running, and is the address right?"
+	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {
+		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path of the same CA"
 	}
+	return serverError{fmt.Sprintf("%s: no response from a scheduler at %s (%s): %s", what, addrs, text, advice), ctx.Err()}
 }

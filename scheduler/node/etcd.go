@@ -56,6 +56,10 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	if len(cfg.AdvertisePeerURLs) > 0 {
 		c.AdvertisePeerUrls = cfg.AdvertisePeerURLs
 	}
+	if cfg.TLS != nil {
+		files, peer := cfg.TLS.Files(), &c.PeerTLSInfo
+		peer.TrustedCAFile, peer.CertFile, peer.KeyFile, peer.ClientCertAuth = files.CAPath, files.CertPath, files.KeyPath, true
+	}
 	c.InitialCluster = cmp.Or(cfg.InitialCluster, c.InitialClusterFromName(c.Name))
 	c.ClusterState = cmp.Or(cfg.InitialClusterState, c.ClusterState)
 	c.InitialClusterToken = cmp.Or(cfg.InitialClusterToken, c.InitialClusterToken)

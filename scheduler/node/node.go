@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -19,6 +21,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"tinykv/kv/listener"
+	"tinykv/kv/security"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
@@ -27,6 +30,7 @@ import (
 // Config of a scheduler. The fields from Name have the names and the meaning of etcd's flags.
 type Config struct {
 	Listener net.Listener     // required: where clients connect; Close closes it
+	TLS      *security.TLS    // of all connections; nil: plain ones
 	Recover  *server.Recovery // nil: continue with the data as they are
 	API      cluster.API      // of a new cluster: see server.Options
 	Balance  balance.Options
@@ -43,6 +47,25 @@ type Config struct {
 
 // alone reports whether no other scheduler can join.
 func (c *Config) alone() bool { return len(c.ListenPeerURLs) == 0 }
+
+// checkURLs returns an error if clients can't use a URL, or if only some connections would use TLS.
+func (c *Config) checkURLs() error {
+	for _, u := range c.AdvertiseClientURLs {
+		if err := cmp.Or(server.CheckURL(u.String()), c.TLS.CheckHost(u.Hostname())); err != nil {
+			return err
+		}
+	}
+	var all []string
+	for _, u := range slices.Concat(c.AdvertiseClientURLs, c.ListenPeerURLs, c.AdvertisePeerURLs) {
+		all = append(all, u.String())
+	}
+	for member := range strings.SplitSeq(c.InitialCluster, ",") {
+		if _, u, ok := strings.Cut(member, "="); ok {
+			all = append(all, u)
+		}
+	}
+	return c.TLS.CheckScheme(all...)
+}
 
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
 type Node struct {
@@ -66,10 +89,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			_ = n.Close(context.WithoutCancel(ctx)) // err is the cause
 		}
 	}()
-	for _, u := range cfg.AdvertiseClientURLs {
-		if err := server.CheckURL(u.String()); err != nil {
-			return nil, err
-		}
+	if err := cfg.checkURLs(); err != nil {
+		return nil, err
 	}
 	if n.lock, err = lockDir(cfg.DataDir); err != nil {
 		return nil, err
@@ -84,12 +105,12 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	reflection.Register(g)
 	n.server, err = server.New(ctx, server.Options{
 		Member: newMember(n.etcd.Server, n.client, cfg.alone()), GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
-		Balance: cfg.Balance,
+		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	go func() { n.fail(n.server.Serve(cfg.Listener)) }()
+	go func() { n.fail(n.server.Serve(cfg.TLS.Listener(cfg.Listener))) }()
 	go func() {
 		<-n.etcd.Server.StopNotify()
 		n.fail(errors.New("etcd has stopped: this scheduler was removed from its cluster, or its disk has failed"))

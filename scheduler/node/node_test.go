@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
 	"tinykv/kv/region"
+	"tinykv/kv/security"
 	"tinykv/scheduler/client"
 )
 
@@ -214,4 +216,19 @@ func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
 
 	require.NoError(t, nodes[0].Close(step(t)))
 	assertContinues(t, pd, id, last)
+}
+
+func TestTLSIsForAllURLsOrForNone(t *testing.T) {
+	files, err := security.Generate(filepath.Join(t.TempDir(), "tls"), "a")
+	require.NoError(t, err)
+	tls, err := files.Load()
+	require.NoError(t, err)
+	for want, cfg := range map[string]Config{
+		"https://a:1 needs TLS":        {AdvertiseClientURLs: []url.URL{{Scheme: "https", Host: "a:1"}}},
+		"http://a:2 would not use TLS": {TLS: tls, ListenPeerURLs: []url.URL{{Scheme: "http", Host: "a:2"}}},
+		"http://b:2 would not use TLS": {TLS: tls, InitialCluster: "a=https://a:2,b=http://b:2"},
+	} {
+		_, err := Start(step(t), cfg)
+		assert.ErrorContains(t, err, want)
+	}
 }

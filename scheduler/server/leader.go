@@ -10,6 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"tinykv/kv/region"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/balance"
@@ -23,6 +26,7 @@ type leader struct {
 	api       cluster.API
 	log       *slog.Logger
 	now       func() time.Time
+	dial      []grpc.DialOption // for calls to stores
 
 	timestamps *timestamps
 	safePoints *safePoints
@@ -72,6 +76,7 @@ func newLeader(ctx context.Context, l Leadership, opts *Options) (*leader, error
 	}
 	s := &leader{
 		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, now: opts.Now,
+		dial:       append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts.DialOptions...),
 		timestamps: newTimestamps(l, opts, int64(found.timestamp.Bound)), safePoints: &safePoints{records: l, SafePoints: found.safePoints},
 		cluster: c, balancer: balance.New(opts.Balance, opts.Now().UnixMilli()), stores: map[uint64]responses{},
 		ids:            cluster.NewIDs(found.ids.Bound, 0),

@@ -38,14 +38,15 @@ var KeepalivePolicy = keepalive.EnforcementPolicy{MinTime: 5 * time.Second, Perm
 
 // Options of a Server.
 type Options struct {
-	Member    Member           // required; the caller closes it after the server
-	GRPC      *grpc.Server     // serves the PD service, too; nil: a new one, with a health service
-	Logger    *slog.Logger     // nil: no log
-	Now       func() time.Time // nil: time.Now
-	ClusterID uint64           // of a new cluster; 0: random
-	Recover   *Recovery        // nil: continue with the records as they are
-	Balance   balance.Options
-	API       cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
+	Member      Member            // required; the caller closes it after the server
+	GRPC        *grpc.Server      // serves the PD service, too; nil: a new one, with a health service
+	DialOptions []grpc.DialOption // additional ones for calls to stores
+	Logger      *slog.Logger      // nil: no log
+	Now         func() time.Time  // nil: time.Now
+	ClusterID   uint64            // of a new cluster; 0: random
+	Recover     *Recovery         // nil: continue with the records as they are
+	Balance     balance.Options
+	API         cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
 }
 
 // Server is a scheduler. It answers questions about the cluster while it leads, and otherwise says which scheduler does.
@@ -178,7 +179,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // CheckURL returns an error for a URL that clients can't use. The error is one line with the remedy.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" || u.Hostname() == "" || u.Port() == "" || u.Port() == "0" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.Port() == "" || u.Port() == "0" {
 		return fmt.Errorf("%q cannot be advertised to clients: use http://host:port", text)
 	}
 	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {

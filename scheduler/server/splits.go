@@ -12,7 +12,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/mvcc/memcomparable"
@@ -166,7 +165,7 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	conn, err := grpc.NewClient(leader.Store.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(leader.Store.Address, l.dial...)
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,8 @@ type ClusterOptions struct {
 	Schedulers int    // how many; 0: one
 	API        string // which clients the cluster is for, "raw" or "txn"; empty: the scheduler's default
 
-	StoreFlags []string // more flags of "kv serve"
+	TLS        *Certificates // nil: plain connections
+	StoreFlags []string      // more flags of "kv serve"
 }
 
 // A Cluster is schedulers, and stores. The first three stores have the ids 1, 2 and 3. It isn't safe for concurrent use.
@@ -35,6 +36,7 @@ type Cluster struct {
 
 	ctx        context.Context // its end kills the processes
 	programs   Programs
+	http       *http.Client
 	options    ClusterOptions
 	schedulers []*scheduler
 	stores     []*store // in the order of their registration
@@ -62,7 +64,7 @@ func StartCluster(ctx context.Context, p Programs, o ClusterOptions) (*Cluster, 
 	if o.Stores == 0 {
 		o.Stores = 3
 	}
-	c := &Cluster{ctx: ctx, programs: p, options: o}
+	c := &Cluster{ctx: ctx, programs: p, options: o, http: &http.Client{Transport: &http.Transport{TLSClientConfig: o.TLS.Config()}}}
 	if err := c.start(); err != nil {
 		c.Close()
 		return nil, err
@@ -112,7 +114,7 @@ func (c *Cluster) awaitReplicas() error {
 	ctx, cancel := context.WithTimeout(c.ctx, startLimit)
 	defer cancel()
 	for _, s := range c.stores {
-		for len(s.regions(ctx)) == 0 || len(s.regions(ctx)[0].Stores) < len(c.stores) {
+		for len(c.regions(ctx, s)) == 0 || len(c.regions(ctx, s)[0].Stores) < len(c.stores) {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("store %d has no replica after %v", s.id, startLimit)
@@ -127,7 +129,7 @@ func (c *Cluster) awaitReplicas() error {
 func (c *Cluster) StartSchedulers() error {
 	var peers []string
 	for _, s := range c.schedulers {
-		peers = append(peers, s.name+"=http://"+s.peer.at)
+		peers = append(peers, s.name+"="+c.URL(s.peer.at))
 	}
 	failures := make([]error, len(c.schedulers))
 	var wait sync.WaitGroup
@@ -136,13 +138,14 @@ func (c *Cluster) StartSchedulers() error {
 			continue
 		}
 		arguments := []string{
-			"--name", s.name, "--data-dir", filepath.Join(c.options.Dir, s.name), "--listen-client-urls", "http://" + s.addr.at,
+			"--name", s.name, "--data-dir", filepath.Join(c.options.Dir, s.name), "--listen-client-urls", c.URL(s.addr.at),
 		}
+		arguments = append(arguments, c.options.TLS.Flags()...)
 		if c.options.API != "" {
 			arguments = append(arguments, "--api", c.options.API)
 		}
 		if len(peers) > 1 {
-			arguments = append(arguments, "--listen-peer-urls", "http://"+s.peer.at, "--initial-cluster", strings.Join(peers, ","))
+			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.at), "--initial-cluster", strings.Join(peers, ","))
 		}
 		wait.Go(func() { s.process, _, failures[i] = launch(c.ctx, s.name, c.programs.Scheduler, arguments...) })
 	}
@@ -156,6 +159,28 @@ func (c *Cluster) Schedulers() (addresses []string) {
 		addresses = append(addresses, s.addr.at)
 	}
 	return addresses
+}
+
+// Listeners returns all addresses on which the processes listen.
+func (c *Cluster) Listeners() []string {
+	addresses := c.Schedulers()
+	for _, s := range c.schedulers {
+		if len(c.schedulers) > 1 {
+			addresses = append(addresses, s.peer.at)
+		}
+	}
+	for _, s := range c.stores {
+		addresses = append(addresses, s.addr.at, s.status.at)
+	}
+	return addresses
+}
+
+// URL returns the URL of an address of this cluster.
+func (c *Cluster) URL(address string) string {
+	if c.options.TLS != nil {
+		return "https://" + address
+	}
+	return "http://" + address
 }
 
 // KillScheduler kills the scheduler with an address (kill -9).
@@ -198,7 +223,7 @@ func (c *Cluster) startStore(s *store) error {
 		"serve", "--scheduler", strings.Join(c.Schedulers(), ","), "--addr", s.addr.at, "--status-addr", s.status.at,
 		"--data-dir", filepath.Join(c.options.Dir, s.name),
 	}
-	arguments = append(arguments, c.options.StoreFlags...)
+	arguments = slices.Concat(arguments, c.options.TLS.Flags(), c.options.StoreFlags)
 	running, says, err := launch(c.ctx, s.name, c.programs.Server, arguments...)
 	if err != nil {
 		return err
@@ -240,7 +265,7 @@ func (c *Cluster) Resume(id uint64) error {
 func (c *Cluster) Leader(ctx context.Context) (uint64, error) {
 	for {
 		for _, s := range c.stores {
-			if s.running != nil && s.leads(ctx) {
+			if s.running != nil && c.leads(ctx, s) {
 				return s.id, nil
 			}
 		}
@@ -261,20 +286,20 @@ type region struct {
 	Stores []uint64 `json:"stores"` // with a replica
 }
 
-func (s *store) leads(ctx context.Context) bool {
-	regions := s.regions(ctx)
+func (c *Cluster) leads(ctx context.Context, s *store) bool {
+	regions := c.regions(ctx, s)
 	return len(regions) > 0 && regions[0].Leader == s.id
 }
 
 // regions returns the regions on a store, or nil if the store doesn't respond.
-func (s *store) regions(ctx context.Context) []region {
+func (c *Cluster) regions(ctx context.Context, s *store) []region {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.status.at+"/status", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL(s.status.at)+"/status", nil)
 	if err != nil {
 		return nil
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil
 	}
@@ -291,12 +316,12 @@ func (c *Cluster) Transfer(ctx context.Context, from, to uint64) error {
 
 // TransferRegion is Transfer for one region; 0 is all that the store leads.
 func (c *Cluster) TransferRegion(ctx context.Context, region, from, to uint64) error {
-	order := "http://" + c.store(from).status.at + "/leader?" + url.Values{"store": {fmt.Sprint(to)}, "region": {fmt.Sprint(region)}}.Encode()
+	order := c.URL(c.store(from).status.at) + "/leader?" + url.Values{"store": {fmt.Sprint(to)}, "region": {fmt.Sprint(region)}}.Encode()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, order, nil)
 	if err != nil {
 		return err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return fmt.Errorf("transfer leadership from store %d to %d: %w", from, to, err)
 	}
@@ -310,6 +335,7 @@ func (c *Cluster) TransferRegion(ctx context.Context, region, from, to uint64) e
 // Shell runs a command of our shell, such as "merge 7 1".
 func (c *Cluster) Shell(ctx context.Context, command ...any) error {
 	arguments := []string{"shell", "--scheduler", strings.Join(c.Schedulers(), ","), "--timeout", startLimit.String()}
+	arguments = append(arguments, c.options.TLS.Flags()...)
 	for _, word := range command {
 		arguments = append(arguments, fmt.Sprint(word))
 	}

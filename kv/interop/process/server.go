@@ -9,8 +9,9 @@ import (
 
 // Options say how to start a server. Only Dir must be set.
 type Options struct {
-	Dir    string // data directory; made if it is missing
-	Engine string // "pebble" or "badger"; empty means the server's default
+	Dir    string        // data directory; made if it is missing
+	Engine string        // "pebble" or "badger"; empty means the server's default
+	TLS    *Certificates // nil: plain connections
 
 	// Addresses to listen on, host:port. Empty means a free port of the loopback interface. Clients find a restarted server only
 	// at its old addresses.
@@ -34,7 +35,7 @@ func Start(ctx context.Context, p Programs, o Options) (*Server, error) {
 	if o.Engine != "" {
 		arguments = append(arguments, "--engine", o.Engine)
 	}
-	c, says, err := launch(ctx, "the server", p.Server, arguments...)
+	c, says, err := launch(ctx, "the server", p.Server, append(arguments, o.TLS.Flags()...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 // Client reports waits to the detector. Its methods may be called from any goroutine.
 type Client struct {
 	find func(context.Context) (addr string, err error)
+	dial []grpc.DialOption
 
 	mu   sync.Mutex // guards all below
 	addr string
@@ -21,8 +22,8 @@ type Client struct {
 }
 
 // NewClient returns a client. find returns the address of the store that leads the first region.
-func NewClient(find func(context.Context) (addr string, err error)) *Client {
-	return &Client{find: find}
+func NewClient(find func(context.Context) (addr string, err error), options ...grpc.DialOption) *Client {
+	return &Client{find: find, dial: append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, options...)}
 }
 
 // Detect reports that a request waits for a lock of the transaction lockedBy, until ctx ends. Errors: lockwait.DeadlockError, if the
@@ -55,7 +56,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	if addr == c.addr {
 		return c.conn, nil
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+addr, c.dial...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,54 @@
+// Certificates for processes with TLS.
+
+package process
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Certificates are the files of a CA and of one certificate for the loopback interface. The methods may be called on nil.
+type Certificates struct {
+	CA, Cert, Key string // paths
+	config        *tls.Config
+}
+
+// NewCertificates creates dir with "kv certs".
+func NewCertificates(ctx context.Context, p Programs, dir string) (*Certificates, error) {
+	if output, err := exec.CommandContext(ctx, p.Server, "certs", dir, "127.0.0.1").CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("create certificates: %w: %s", err, output)
+	}
+	c := &Certificates{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
+	own, err := tls.LoadX509KeyPair(c.Cert, c.Key)
+	if err != nil {
+		return nil, err
+	}
+	ca, err := os.ReadFile(c.CA)
+	if err != nil {
+		return nil, err
+	}
+	c.config = &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: x509.NewCertPool()}
+	c.config.RootCAs.AppendCertsFromPEM(ca)
+	return c, nil
+}
+
+// Flags returns the flags of our programs.
+func (c *Certificates) Flags() []string {
+	if c == nil {
+		return nil
+	}
+	return []string{"--ca-path", c.CA, "--cert-path", c.Cert, "--key-path", c.Key}
+}
+
+// Config returns a new configuration for a client.
+func (c *Certificates) Config() *tls.Config {
+	if c == nil {
+		return nil
+	}
+	return c.config.Clone()
+}

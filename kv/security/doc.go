@@ -1,0 +1,20 @@
+// Package security is mutual TLS for all connections of a process: gRPC and HTTP, accepted and dialed.
+//
+//	--ca-path ───┐                  ┌─► Listener      stores, schedulers, status pages
+//	--cert-path ─┼─► Files.Load ─► TLS ─► DialOptions   gRPC clients
+//	--key-path ──┘                  └─► Transport     HTTP clients
+//
+// A nil *TLS means plain connections, so callers have one path for both.
+//
+// # Invariants
+//
+//  1. A listener passes on no byte of a client without a certificate that the certificate authority (CA) has signed.
+//  2. A client sends no request to a server without such a certificate for the host that the client has dialed.
+//
+// All certificates of the CA have the same rights. There is no list of revoked certificates, and a process reads its files once.
+//
+// # Example
+//
+//	tls, err := security.Files{CAPath: "ca.pem", CertPath: "cert.pem", KeyPath: "key.pem"}.Load()
+//	c, err := client.New(client.Options{Scheduler: addrs, DialOptions: tls.DialOptions()})
+package security

@@ -1,0 +1,60 @@
+// Certificates for a first cluster, and for tests.
+
+package security
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// Generate creates dir with a new CA and one certificate, for clients and for servers on hosts. Both expire after a year. The key of
+// the CA is not kept, so it never signs another certificate. It is an error if dir exists.
+func Generate(dir string, hosts ...string) (Files, error) {
+	from := time.Now().Add(-time.Hour) // other clocks may be behind
+	ca := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "TinyKV CA"}, NotBefore: from, NotAfter: from.AddDate(1, 0, 0),
+		KeyUsage: x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
+	}
+	cert := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "TinyKV"}, NotBefore: ca.NotBefore, NotAfter: ca.NotAfter,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			cert.IPAddresses = append(cert.IPAddresses, ip)
+		} else {
+			cert.DNSNames = append(cert.DNSNames, host)
+		}
+	}
+	caKey, caErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, keyErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err := errors.Join(caErr, keyErr); err != nil {
+		return Files{}, err
+	}
+	caDER, caErr := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
+	certDER, certErr := x509.CreateCertificate(rand.Reader, cert, ca, key.Public(), caKey)
+	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(caErr, certErr, keyErr); err != nil {
+		return Files{}, err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return Files{}, fmt.Errorf("%w: name a new directory inside an existing one", err)
+	}
+	f := Files{CAPath: filepath.Join(dir, "ca.pem"), CertPath: filepath.Join(dir, "cert.pem"), KeyPath: filepath.Join(dir, "key.pem")}
+	return f, errors.Join(writePEM(f.CAPath, "CERTIFICATE", caDER), writePEM(f.CertPath, "CERTIFICATE", certDER),
+		writePEM(f.KeyPath, "PRIVATE KEY", keyDER))
+}
+
+func writePEM(path, kind string, der []byte) error {
+	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
+}
