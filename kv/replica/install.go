@@ -54,7 +54,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 //
 //   - if it is for another peer, or this peer was removed (StalePeer);
 //   - while another snapshot is being installed (Installing);
-//   - if its epoch is older than the region's epoch here (StaleEpoch);
+//   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
 //   - if its header contradicts itself (checkHeader; BadSnapshot);
 //   - if raft refuses it (convertStepError).
 //
@@ -123,8 +123,7 @@ func checkHeader(header *snapshot.Header) error {
 // snapshot (Batch.Install, after ensureLogExists). Afterwards
 //
 //   - the proposals whose outcome the snapshot decides have their answers (proposalQueue.snapshotAccepted);
-//   - the snapshot is current, and the replica has its region and configuration, but not yet its position. Log compaction starts
-//     anew at the snapshot's position (compactedTo);
+//   - the snapshot is current, and the replica has its region and configuration, but not yet its position (adopt);
 //   - raft applies nothing until the data is installed (raft.PauseApply), and the installation starts in this turn (startPending,
 //     startInstall).
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
@@ -151,7 +150,9 @@ func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	return nil
 }
 
-// adopt makes a snapshot current and takes over its region and configuration.
+// adopt makes a snapshot current and takes over its region and configuration. Log compaction starts anew at the snapshot's
+// position. The snapshot may cover a split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge
+// state.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
 	r.install.current, r.install.replaced = in, r.region
@@ -160,9 +161,9 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall adds the installation of the current snapshot to Work.Installs if startPending says that it must start, and then
-// not again. Install.Records is a batch of its own with the records that complete the installation: this peer with the snapshot's
-// region and configuration (PutRecord), and the snapshot's position as the applied one (PutApplied).
+// startInstall adds the installation of the current snapshot to Work.Installs if startPending is set, and clears that flag.
+// Install.Records is a batch of its own with the records that complete the installation: this peer with the snapshot's region
+// and configuration (PutRecord), and the snapshot's position as the applied one (PutApplied).
 //
 // started, which views publish as Installs, counts the installation: from now on, an engine snapshot may hold a mixture of old
 // and new data.
@@ -195,8 +196,8 @@ func (r *Replica) Installed(file string) bool {
 	return true
 }
 
-// clearInstalled clears the install record in the log (Batch.Installed) of a snapshot that is installed, and deletes its file
-// (Work.Discards), once. It asks for no sync: if a crash restores the record, resumeInstall finds the snapshot installed. The
+// clearInstalled cleans up after a finished installation, once: it clears the install record (Batch.Installed) and deletes the
+// file (Work.Discards). It asks for no sync: if a crash restores the record, resumeInstall finds the snapshot installed. The
 // file may be gone by then. Without an installed snapshot, clearInstalled does nothing.
 func (r *Replica) clearInstalled(w *Work) {
 	if r.install.installed == "" {
@@ -207,13 +208,13 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall restores, when the peer is opened, the state of the installation that the log records; nil if there is none. The
-// applied position in the data store is the last thing that an installation writes:
+// resumeInstall continues an installation after a restart. recorded is the install record in the log, or nil if there is none.
+// The applied position in the data store is the last thing that an installation writes:
 //
 //   - at the snapshot's position or after it, the snapshot is installed. It must not be installed again; only its record must be
 //     cleared (installed);
-//   - before it, the replica is in the state that acceptSnapshot leaves (current, region, conf, compact), with the recorded
-//     header, and the installation must start again (startPending). The raft node does not exist yet; start pauses it.
+//   - before it, the recorded snapshot is current (adopt), and the installation must start again (startPending). The raft node
+//     does not exist yet; start pauses it.
 //
 // Errors are those of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {

@@ -77,8 +77,8 @@ func (t *OutgoingSnapshots) Release() {
 }
 
 // makeSnapshot implements raft's Storage.Snapshot. Index, Term and ConfState are those that a new snapshot of the data store
-// holds (readState); the replica's own fields may be ahead of it. Data is the id of the outgoing snapshot (8 bytes, big endian),
-// which keeps the engine snapshot open, with the record that it holds (OutgoingSnapshots.add). No pair is read here.
+// holds (readState); the replica's own fields may be ahead of it. The engine snapshot stays open in cfg.Outgoing, together with
+// the region's record (OutgoingSnapshots.add). Data is its id there (8 bytes, big endian). No pair is read here.
 //
 // Errors: raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no complete
 // data, because it waits for its first snapshot, installs one, or was removed; ErrCorrupt and those of the data store. No engine
@@ -105,7 +105,7 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 }
 
 // readState reads the applied position and the record of a region, both of which must exist. While the region is being merged into
-// another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a snapshot doesn't tell.
+// another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a snapshot can't carry the merge state.
 func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	applied, ok, err := ReadApplied(s, id)
 	if err != nil {

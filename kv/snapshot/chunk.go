@@ -9,7 +9,7 @@
 //	                     3 end    the last                  pairs u64, bytes u64, crc64 u64
 //
 // Integers of fixed width are little endian. length is the length of the body; crc32c covers everything before it. The
-// column families come in the order default, lock, write; a chunk contains at least one pair, all of the same column
+// column families come in the order of snapshotCFs; a chunk contains at least one pair, all of the same column
 // family.
 //
 // The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a CRC-64 (ECMA). It is

@@ -10,7 +10,7 @@
 //
 // Invariants:
 //
-//	S1  a snapshot contains all pairs of the region's range in the column families default, lock and write, in one state,
+//	S1  a snapshot contains all pairs of the region's range in the transactional and raw column families, in one state,
 //	    and nothing else: no key of another region, no record of the store (engine.Meta)
 //	S2  damaged, truncated, repeated, missing and misordered chunks are detected, by the Receiver and by the Installer
 //	S3  a file gets its name when it is complete and durable; the next start removes what a crash leaves before that

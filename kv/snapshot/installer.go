@@ -35,7 +35,7 @@ type Installer struct {
 
 // NewInstaller returns an Installer for the snapshot that was accepted with header h, and reads its content from file. The
 // operations in records make the snapshot the applied state. Batches have at most batchBytes bytes (engine.Batch.Size),
-// unless a single pair needs more; 0 means DefaultBatchBytes. The caller closes the file after the installation.
+// unless a single pair or the records need more; 0 means DefaultBatchBytes. The caller closes the file after the installation.
 func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes int) *Installer {
 	if batchBytes <= 0 {
 		batchBytes = DefaultBatchBytes
@@ -44,12 +44,12 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 }
 
 // Next returns the next batch, which is valid until the next call, and io.EOF after the last one. Written in this
-// order, engine.Buffered, the batches leave exactly the snapshot's pairs in the region's range of the column families
-// default, lock and write. Apart from the records they change nothing else.
+// order, engine.Buffered, the batches leave exactly the snapshot's pairs in the region's range, in each column family of
+// snapshotCFs. Apart from the records they change nothing else.
 //
 // The first batch starts by deleting the region's range in these column families. Each batch has as many pairs as fit
-// into in.limit (Installer.fillBatch). The last one ends with the records, and is returned only after the whole file
-// was verified (Installer.begin, Installer.read).
+// into in.limit (Installer.fillBatch). The last one ends with the records, which may exceed that limit. It is returned only
+// after the whole file was verified (Installer.begin, Installer.read).
 //
 // After io.EOF the caller makes everything durable with an empty engine.Synced batch. After a crash the installation
 // starts again with a new Installer, unless the data store contains the records: then it was complete.

@@ -36,7 +36,7 @@ func NewSource(snap engine.Snapshot, h Header, chunkBytes int) *Source {
 func (s *Source) Header() Header { return s.header }
 
 // Next returns the next chunk, which the caller owns, and io.EOF after the last one. The first chunk is the header. The
-// pairs of the region's range follow, by column family (default, lock, write) and key; each chunk contains as many pairs
+// pairs of the region's range follow, by column family (snapshotCFs) and key; each chunk contains as many pairs
 // as fit, and at least one. The last chunk is the end, with the totals of all chunks before it.
 //
 // Other errors: ErrTooLarge for a header beyond its limit, and those of the engine. After an error the stream can't

@@ -31,8 +31,9 @@ type verifier struct {
 //   - its body is valid: a header (verifier.begin), pairs (verifier.pairs, which returns their number), or an end whose totals
 //     match all chunks before it (verifier.end). Another kind is ErrCorrupt.
 //
-// A valid chunk, whatever its kind, is added to the totals (totals.add). Errors contain the number of the chunk; after an
-// error the verifier must not be used. Errors: ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange, ErrTooLarge.
+// A valid chunk, whatever its kind, is added to the totals (totals.add). Errors contain the chunk's position in the stream
+// (totals.chunks); after an error the verifier must not be used. Errors: ErrCorrupt, ErrVersion, ErrOutOfOrder,
+// ErrKeyNotInRange, ErrTooLarge.
 func (v *verifier) verify(c Chunk) (kind, []byte, error) {
 	k, number, body, err := c.open()
 	if err == nil {
@@ -79,7 +80,7 @@ func (v *verifier) begin(body []byte) (err error) {
 	return v.header.check()
 }
 
-// pair checks one pair; last is the key before it. An engine accepts every pair that passes.
+// pairs checks the body of a chunk of pairs, and returns their number.
 func (v *verifier) pairs(body []byte) (count int, err error) {
 	p, err := openPairs(body)
 	if err != nil {
@@ -118,7 +119,7 @@ func (v *verifier) nextCF(cf engine.CF) error {
 	return nil
 }
 
-// pair checks one pair, given the key before it. An engine would take what passes.
+// pair checks one pair; last is the key before it. An engine accepts every pair that passes.
 func (v *verifier) pair(last, key, value []byte) error {
 	switch {
 	case len(key) > engine.MaxKeySize || len(value) > engine.MaxValueSize:

@@ -16,7 +16,7 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// A stream contains all pairs of the region's range in the column families default, lock and write, and nothing of other
+// A stream contains all pairs of the region's range in the transactional and raw column families, and nothing of other
 // regions or of the store.
 func TestStreamHoldsTheRegion(t *testing.T) {
 	for _, keys := range []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End},
