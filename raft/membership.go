@@ -102,7 +102,7 @@ func (c *membership) members() []uint64 {
 // and ErrBadConfChange.
 //
 //   - Without a known configuration (no voters) no change is possible.
-//   - A change without Changes leaves a joint configuration (leaveJoint). In a joint configuration no other change is
+//   - A change without Changes ends a joint configuration (leaveJoint). In a joint configuration no other change is
 //     possible.
 //   - Otherwise the Changes take effect one after the other (applyOne). If the voters then differ in more than one node
 //     (symmetricDifference), or if the Transition demands it, the result is a joint configuration (enterJoint). It ends
@@ -202,7 +202,8 @@ func symmetricDifference(a, b []uint64) int {
 
 // assumedConfIndex returns the initial pendingConfIndex of a new leader. An earlier leader may have appended a
 // configuration change that isn't applied here, or not even committed. Instead of searching for it, the leader assumes
-// that it is the last entry before its own term. So it accepts no change until that entry has been applied.
+// that it is the last entry of its log, which doesn't have the no-op of the new term yet. So it accepts no change until
+// that entry has been applied.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf reports whether the leader may append a configuration change, which data encodes. The previous
@@ -235,7 +236,7 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 // switchToConfig puts a configuration into effect. removed says whether this node has lost its vote by it (noteRemoval
 // compares the current configuration with the next). The rest depends on the role:
 //
-//   - A leader has progress for exactly the new members (progressOf), and draws the consequences (leaderAfterSwitch).
+//   - A leader has progress for exactly the members of next (progressOf), and acts on the new quorum (leaderAfterSwitch).
 //   - A candidate or pre-candidate that is no longer promotable becomes a follower in its term without a known leader.
 //     Otherwise its votes count again, because the quorum may have become smaller (countVotes).
 //   - For a follower nothing else changes.
@@ -260,8 +261,8 @@ func (r *raft) noteRemoval(next *membership) {
 	r.removed = !next.isVoter(r.id) && (r.removed || r.members.isVoter(r.id))
 }
 
-// progressOf returns the progress of each member, in their order. Members keep theirs. A new member gets a new one
-// (newProgress), which counts as active until the next quorum check.
+// progressOf returns the progress of each member, in their order. A member in leader.progress keeps its progress. Any
+// other gets a new one (newProgress), which counts as active until the next quorum check.
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
 	for _, id := range members {

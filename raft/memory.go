@@ -4,8 +4,8 @@ import "fmt"
 
 // MemoryStorage is a Storage in memory for tests, examples and benchmarks. It is not safe for concurrent use.
 //
-// Layout: ents[0] is a dummy with the snapshot's index and term. So ents[i] has the index ents[0].Index+i, and Term
-// works for the entry before the first.
+// Layout: ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has the index
+// ents[0].Index+i, and Term works for the entry before the first.
 type MemoryStorage struct {
 	hard HardState
 	snap Snapshot
@@ -101,8 +101,8 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 }
 
 // ApplySnapshot replaces the log and the snapshot by a received snapshot. The log is empty afterwards, and Term still
-// returns the term of the snapshot's last entry. The caller sets the hard state. If the current snapshot is at least as
-// new, ApplySnapshot returns an error and changes nothing.
+// returns the term of the snapshot's last entry. snap is immutable and needn't be copied. The caller sets the hard
+// state. If the current snapshot is at least as new, ApplySnapshot returns an error and changes nothing.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -113,9 +113,9 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 }
 
 // CreateSnapshot stores the application's state at index, for followers that need it. The snapshot gets the term of
-// that entry and a copy of conf, which belongs to the caller. The log is unchanged. If the log doesn't hold the entry
-// (ErrCompacted, ErrUnavailable, wrapped) or the current snapshot is at least as new, it returns an error and changes
-// nothing.
+// that entry and a copy of conf, which belongs to the caller. data is immutable and is not copied. The log is
+// unchanged. If the log doesn't hold the entry (ErrCompacted, ErrUnavailable, wrapped) or the current snapshot is at
+// least as new, it returns an error and changes nothing.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {

@@ -39,7 +39,7 @@ func (r *raft) sendSnapshot(p *progress) error {
 	return nil
 }
 
-// checkSnapshot requires a snapshot with an index, a term that isn't higher than the message's, and a valid
+// checkSnapshot requires a snapshot with an index above 0, a term from 1 up to the message's term, and a valid
 // configuration (newMembership). Otherwise, and for a missing snapshot, it returns an error that wraps ErrBadMessage.
 func (m *Message) checkSnapshot() error {
 	s := m.Snapshot
@@ -56,7 +56,7 @@ func (m *Message) checkSnapshot() error {
 // log holds the snapshot's last entry ([raftLog.matches]), it only commits up to there, and keeps the entries that
 // follow. Otherwise it installs the snapshot: it restores the log ([raftLog.restore]) and switches to the snapshot's
 // configuration ([newMembership], [raft.switchToConfig]). That configuration may lack this node; a later entry will add
-// it. Messages are shared, so the log gets its own copy of the metadata.
+// it. Messages are shared, so the log gets its own copy of the metadata (ConfState.clone). Data is immutable and is not copied.
 //
 // In all cases it responds with a deferred MsgAppResp for the commit index, up to which the logs match. It returns
 // errors of Storage, and then changes nothing and sends no response.
@@ -81,9 +81,9 @@ func (r *raft) handleSnapshot(m *Message) error {
 	return nil
 }
 
-// restore replaces the log by a received snapshot, which no Ready has returned yet. Its entries are committed, and
-// needn't be applied because the application gets their state from the snapshot (applying). They count as applied once
-// the snapshot is durable. The last entry of the log is the snapshot's. There are no unstable entries, and the pending
+// restore replaces the log by a received snapshot, which no Ready has returned yet. committed and applying become the
+// snapshot's index, because the application gets the effect of these entries from the snapshot. applied stays until the
+// snapshot is durable. The last entry of the log is the snapshot's. There are no unstable entries, and the pending
 // writes are forgotten: they make no later entry durable.
 func (l *raftLog) restore(s *Snapshot) {
 	l.unstable = unstable{snapshot: s, offset: s.Metadata.Index + 1, inProgress: s.Metadata.Index}

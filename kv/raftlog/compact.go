@@ -5,7 +5,7 @@ package raftlog
 import "fmt"
 
 // stageCompact deletes the entries up to and including upTo and sets r.staged.Truncated. A position that is not after
-// Truncated changes nothing (G3). It panics, with the region and both indexes in the text, if upTo is after the last entry:
+// Truncated changes nothing (G3). It panics, with the region's id and both indexes in the text, if upTo is after the last entry:
 // then the caller has broken an invariant.
 func (l *engineLog) stageCompact(r *regionLog, upTo Position) {
 	if upTo.Index <= r.staged.Truncated.Index {

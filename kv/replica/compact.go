@@ -59,7 +59,7 @@ func (c *compaction) enterTerm(term uint64) {
 //   - cmd.Index is not after target, or not before own;
 //   - this log has another term at cmd.Index (TermOf).
 //
-// bytes shrinks in proportion to the number of entries between the target and the end of the log. Errors are those of the log.
+// bytes shrinks by the same factor as the number of entries after target. Errors are those of the log.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= own {

@@ -34,9 +34,9 @@ func (s *Store) requestDataSync(p *peer) {
 // startDataSync appends a SyncData effect to list if no sync is running and one is needed: peers are waiting, or a destroyed
 // peer is not covered by a sync yet (destroyedNeedSync). The sync gets the next token and is counted in stats.DataSyncs.
 //
-// The effect follows the data writes of this turn, so the sync covers what is applied now: of every waiting peer the applied
-// index that NeedsDataSync returns, and every destroyed peer. No peer is waiting afterwards. Entries applied while the sync
-// runs are not covered.
+// The effect follows the data writes of this turn, so the sync covers what is applied now. Each waiting peer is covered up to
+// the index that NeedsDataSync returns, and all of s.destroyed are covered. No peer is waiting afterwards. Entries applied
+// while the sync runs are not covered.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	if q.running || len(q.waiting) == 0 && !s.destroyedNeedSync() {
@@ -56,7 +56,7 @@ func (s *Store) startDataSync(list []Effect) []Effect {
 	return append(list, SyncData{q.token})
 }
 
-// destroyedNeedSync reports whether some destroyed peer is not covered by a sync yet, or a split for which a snapshot waits.
+// destroyedNeedSync reports whether a sync must start for a destroyed peer, or for a split or merge that delays a snapshot.
 func (s *Store) destroyedNeedSync() bool {
 	return slices.ContainsFunc(s.destroyed, func(d destroyedPeer) bool { return !d.covered }) ||
 		slices.ContainsFunc(s.unsynced, func(a unsyncedChange) bool { return a.wanted && a.token == s.syncing.token })
@@ -64,8 +64,8 @@ func (s *Store) destroyedNeedSync() bool {
 
 // dataSynced handles the end of a sync. A token other than the running sync's is ignored. Otherwise
 //
-//   - every covered peer knows what is durable (Replica.DataSynced), and may request another sync (syncWanted). It is queued, so that
-//     the next turn truncates its log;
+//   - every covered peer knows what is durable (Replica.DataSynced), and may request another sync (syncWanted). It is queued
+//     (enqueue), so that the next turn truncates its log;
 //   - covered destroyed peers are durable;
 //   - no sync is running.
 func (s *Store) dataSynced(token uint64) {

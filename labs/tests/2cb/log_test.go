@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -134,8 +135,9 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		text := fmt.Sprint(panicked)
 		l.Check(panicked != nil && !strings.Contains(text, "runtime error"),
 			"Compact panics with a message, because the last entry is 11", "%v", panicked)
-		for _, part := range []string{"region 1", fmt.Sprint(beyond), "11"} {
-			l.Check(strings.Contains(text, part), fmt.Sprintf("the panic's message contains %q", part), "%s", text)
+		for _, part := range []string{"1", fmt.Sprint(beyond), "11"} {
+			l.Check(regexp.MustCompile(`(^|\D)`+part+`(\D|$)`).MatchString(text),
+				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond), "%s", text)
 		}
 		l.Reopen(storetest.KeepAll)
 		l.CheckLog(1, logtest.Start, list)
