@@ -31,8 +31,7 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 // push adds a new proposal.
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
-// entryApplied answers the proposals whose outcome is known once the entry (index, term) is applied with the result err, and
-// removes them:
+// entryApplied is called when the entry (index, term) was applied with the result err. It answers and removes these proposals:
 //
 //   - a proposal of an earlier term is lost, whatever its index: StaleCommandError. After a committed entry of this term, the log
 //     has no entry of an earlier one;
@@ -52,8 +51,7 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted answers the proposals whose outcome is known, or can never be known, once a snapshot replaces the log up to a
-// position, and removes them:
+// snapshotAccepted is called when a snapshot replaces the log up to a position. It answers and removes these proposals:
 //
 //   - index and term are at most the snapshot's: the entry may be part of the snapshot, or may have been overwritten. The
 //     snapshot doesn't tell: UndeterminedError;
@@ -75,7 +73,7 @@ func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	q.queue = kept
 }
 
-// take removes the proposals of the entry at a position, without an answer, and returns them: one or none.
+// take removes and returns the proposal at a position, if there is one. It doesn't answer it.
 func (q *proposalQueue) take(at raftlog.Position) (taken []proposal) {
 	q.queue = slices.DeleteFunc(q.queue, func(p proposal) bool {
 		found := p.index == at.Index && p.term == at.Term
@@ -137,8 +135,8 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	q.queue = kept
 }
 
-// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. Each turn of each peer calls it, too,
-// nearly always without any proposal.
+// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. It must be cheap for an empty
+// queue, because each turn of each peer calls it.
 func (q *proposalQueue) failAll(reason string, w *Work) {
 	if q.len() > 0 {
 		q.answerAll(&region.UndeterminedError{Reason: reason}, w)

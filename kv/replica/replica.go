@@ -16,13 +16,13 @@ import (
 
 // Errors of a replica.
 var (
-	// ErrCorrupt : no correct replica wrote what is on disk. The text says what is wrong.
+	// ErrCorrupt : the state on disk is damaged or inconsistent. The text says what is wrong.
 	ErrCorrupt = errors.New("replica: corrupt")
 	// ErrCancelled : the request was cancelled and had no effect.
 	ErrCancelled = errors.New("replica: cancelled")
 )
 
-// Replica is one peer of one region. It reads the log and the data store, and requests every write and message by Work. Its
+// Replica is one peer of one region. It reads the log and the data store, and returns its writes and messages in a Work. Its
 // methods must be called from one goroutine.
 type Replica struct {
 	cfg   *Config
@@ -72,7 +72,7 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	return r, r.start(state)
 }
 
-// Open opens a peer from its record and the applied position, which must come from the same engine snapshot, and from the log.
+// Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
 // If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt, those of the log.
 func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	state, _, err := cfg.Log.State(rec.Region.ID)

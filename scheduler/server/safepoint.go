@@ -11,7 +11,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// safePoints is durable before a store or client learns about it, because a store can't restore deleted versions.
+// safePoints holds the GC safe points. A change is durable before a store or client learns about it, because a store can't
+// restore deleted versions.
 type safePoints struct {
 	records Leadership
 	mu      sync.Mutex // also held while writing; calls are rare
@@ -24,7 +25,7 @@ func (p *safePoints) get() cluster.SafePoints {
 	return p.SafePoints
 }
 
-// update replaces the safe points by what change returns for them, and returns that.
+// update applies change to the safe points, saves the result and returns it.
 func (p *safePoints) update(change func(cluster.SafePoints) cluster.SafePoints) (cluster.SafePoints, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,8 +66,8 @@ func (s *Server) UpdateGCSafePoint(
 	return &pdpb.UpdateGCSafePointResponse{Header: s.header(), NewSafePoint: after.Bound}, nil
 }
 
-// UpdateServiceGCSafePoint holds the safe point back for a service that reads old versions, such as a backup. If the response has a
-// greater safe point, the request came too late.
+// UpdateServiceGCSafePoint holds the safe point back for a service that reads old versions, such as a backup. If MinSafePoint
+// in the response is above the requested safe point, the request had no effect: those versions may be deleted already.
 func (s *Server) UpdateServiceGCSafePoint(
 	_ context.Context, req *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
