@@ -123,7 +123,7 @@ func checkHeader(header *snapshot.Header) error {
 // snapshot (Batch.Install, after ensureLogExists). Afterwards
 //
 //   - the proposals whose outcome the snapshot decides have their answers (proposalQueue.snapshotAccepted);
-//   - the snapshot is current, and the replica has its region and configuration, but not yet its position (adopt);
+//   - the snapshot is current, and the replica has its region and configuration, but not yet its position (Replica.adopt);
 //   - raft applies nothing until the data is installed (raft.PauseApply), and the installation starts in this turn (startPending,
 //     startInstall).
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
@@ -213,8 +213,8 @@ func (r *Replica) clearInstalled(w *Work) {
 //
 //   - at the snapshot's position or after it, the snapshot is installed. It must not be installed again; only its record must be
 //     cleared (installed);
-//   - before it, the recorded snapshot is current (adopt), and the installation must start again (startPending). The raft node
-//     does not exist yet; start pauses it.
+//   - before it, the recorded snapshot is current (Replica.adopt), and the installation must start again (startPending). The
+//     raft node does not exist yet; start pauses it.
 //
 // Errors are those of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
