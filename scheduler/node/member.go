@@ -1,6 +1,6 @@
 // member: the scheduler's records and its election, in etcd.
 //
-//	/tinykv/scheduler/leader       the etcd id of the member that leads; deleted when its lease expires
+//	/tinykv/scheduler/leader       the id of the member that leads; deleted when its lease expires
 //	/tinykv/scheduler/record/NAME  the records of package server, in JSON
 
 package node
@@ -39,17 +39,24 @@ const (
 
 // member implements server.Member.
 type member struct {
-	etcd       *etcdserver.EtcdServer
+	list       func(context.Context) ([]server.MemberInfo, error) // returns all schedulers
 	client     *clientv3.Client
 	name       string // the value of leaderKey while this member leads
 	ttlSeconds int64
 	leadership atomic.Pointer[leadership] // the last one
 }
 
+// newMember returns the member of a scheduler with an embedded etcd. The schedulers are the members of etcd, and have their ids.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
-	m := &member{etcd: etcd, client: client, name: memberID(uint64(etcd.MemberID())), ttlSeconds: leaseSeconds}
+	m := &member{client: client, name: memberID(uint64(etcd.MemberID())), ttlSeconds: leaseSeconds}
 	if alone {
 		m.ttlSeconds = aloneLeaseSeconds
+	}
+	m.list = func(context.Context) (all []server.MemberInfo, _ error) {
+		for _, e := range etcd.Cluster().Members() {
+			all = append(all, server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs})
+		}
+		return all, nil
 	}
 	return m
 }
@@ -62,7 +69,7 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	defer cancel()
 	res, err := m.client.Get(ctx, key, options...)
 	if err != nil {
-		return nil, fmt.Errorf("read from etcd: %w", err)
+		return nil, fmt.Errorf("read from etcd (%w): check that a majority of its members runs", err)
 	}
 	return res, nil
 }
@@ -96,14 +103,13 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 	if l := m.leadership.Load(); leads == m.name && (l == nil || !l.Valid()) {
 		leads = "" // the key is from before a restart, or this member has lost its lease
 	}
-	for _, e := range m.etcd.Cluster().Members() {
-		all = append(all, server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs})
-		if memberID(uint64(e.ID)) == leads {
-			leader = &server.MemberInfo{}
-			*leader = all[len(all)-1]
+	all, err = m.list(ctx)
+	for i := range all {
+		if memberID(all[i].ID) == leads {
+			leader = &all[i]
 		}
 	}
-	return all, leader, nil
+	return all, leader, err
 }
 
 // Campaign implements server.Member.
@@ -119,7 +125,7 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 				m.awaitDeletion(ctx, res.Header.Revision+1)
 				continue
 			}
-			// Only one process uses the data directory, so an earlier leadership of this member has ended.
+			// Only one process has this id, so an earlier leadership of this member has ended.
 			revision = res.Kvs[0].ModRevision
 		}
 		l, err := m.lead(ctx, revision)
@@ -129,9 +135,10 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// awaitDeletion returns when the key of the leader is deleted at or after a revision, or when the watch ends.
+// awaitDeletion returns when the key of the leader is deleted at or after a revision, and at the latest after the duration of a
+// lease: the watch may be on a member of etcd that is cut off.
 func (m *member) awaitDeletion(ctx context.Context, from int64) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
 	<-m.client.Watch(ctx, leaderKey, clientv3.WithRev(from), clientv3.WithFilterPut())
 }

@@ -84,7 +84,7 @@ func TestLeadershipEndsWithItsLease(t *testing.T) {
 	require.NoError(t, err)
 	_, leader, err := m.Members(step(t))
 	require.NoError(t, err)
-	assert.Equal(t, uint64(m.etcd.MemberID()), leader.ID)
+	assert.Equal(t, m.name, memberID(leader.ID))
 	_, err = m.client.Revoke(step(t), l.(*leadership).lease)
 	require.NoError(t, err)
 	assert.ErrorIs(t, l.Save(records("k", "v")), server.ErrNotLeader)

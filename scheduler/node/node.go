@@ -36,11 +36,13 @@ type Config struct {
 	Balance  balance.Options
 	Logger   *slog.Logger // nil: no log
 
-	DataDir             string    // required; created if it doesn't exist
+	EtcdEndpoints []string // URLs of an external etcd cluster; empty: etcd is embedded
+
+	DataDir             string    // required for an embedded etcd; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
 	Name                string    // default: "scheduler"
 
-	// Empty for a scheduler without others.
+	// Empty for a scheduler without others, and with an external etcd.
 	ListenPeerURLs, AdvertisePeerURLs                        []url.URL
 	InitialCluster, InitialClusterState, InitialClusterToken string
 }
@@ -55,7 +57,7 @@ func (c *Config) checkURLs() error {
 			return err
 		}
 	}
-	var all []string
+	all := slices.Clone(c.EtcdEndpoints)
 	for _, u := range slices.Concat(c.AdvertiseClientURLs, c.ListenPeerURLs, c.AdvertisePeerURLs) {
 		all = append(all, u.String())
 	}
@@ -69,10 +71,11 @@ func (c *Config) checkURLs() error {
 
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
 type Node struct {
-	lock   *os.File
-	etcd   *etcd
-	client *clientv3.Client
-	server *server.Server
+	lock         *os.File // nil with an external etcd
+	etcd         *etcd    // nil with an external etcd
+	registration string   // the key of this scheduler in an external etcd
+	client       *clientv3.Client
+	server       *server.Server
 
 	err     chan error
 	closing sync.Once
@@ -92,30 +95,41 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.checkURLs(); err != nil {
 		return nil, err
 	}
-	if n.lock, err = lockDir(cfg.DataDir); err != nil {
+	open := n.openEmbedded
+	if len(cfg.EtcdEndpoints) > 0 {
+		open = n.openExternal
+	}
+	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one address.
+	m, g, err := open(ctx, &cfg, grpc.KeepaliveEnforcementPolicy(server.KeepalivePolicy), grpc.ConnectionTimeout(listener.HandshakeTimeout))
+	if err != nil {
 		return nil, err
 	}
-	if n.etcd, err = startEtcd(ctx, &cfg); err != nil {
-		return nil, err
-	}
-	n.client = v3client.New(n.etcd.Server)
-	// etcd's services, and below the scheduler's. Real clients expect both at one address.
-	g := v3rpc.Server(n.etcd.Server, nil, nil, grpc.KeepaliveEnforcementPolicy(server.KeepalivePolicy),
-		grpc.ConnectionTimeout(listener.HandshakeTimeout))
 	reflection.Register(g)
 	n.server, err = server.New(ctx, server.Options{
-		Member: newMember(n.etcd.Server, n.client, cfg.alone()), GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
+		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(),
 	})
 	if err != nil {
 		return nil, err
 	}
 	go func() { n.fail(n.server.Serve(cfg.TLS.Listener(cfg.Listener))) }()
+	return n, nil
+}
+
+// openEmbedded starts this scheduler's member of etcd.
+func (n *Node) openEmbedded(ctx context.Context, cfg *Config, options ...grpc.ServerOption) (_ *member, _ *grpc.Server, err error) {
+	if n.lock, err = lockDir(cfg.DataDir); err != nil {
+		return nil, nil, err
+	}
+	if n.etcd, err = startEtcd(ctx, cfg); err != nil {
+		return nil, nil, err
+	}
 	go func() {
 		<-n.etcd.Server.StopNotify()
 		n.fail(errors.New("etcd has stopped: this scheduler was removed from its cluster, or its disk has failed"))
 	}()
-	return n, nil
+	n.client = v3client.New(n.etcd.Server)
+	return newMember(n.etcd.Server, n.client, cfg.alone()), v3rpc.Server(n.etcd.Server, nil, nil, options...), nil
 }
 
 func (n *Node) fail(err error) {
@@ -140,6 +154,9 @@ func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {
 			err = n.server.Close(ctx)
+		}
+		if n.registration != "" {
+			n.unregister(ctx)
 		}
 		if n.client != nil {
 			_ = n.client.Close() // it always returns an error: its context has ended

@@ -24,6 +24,7 @@ type ClusterOptions struct {
 	Dir        string // directory of the data directories; made if it is missing
 	Stores     int    // how many; 0: three
 	Schedulers int    // how many; 0: one
+	Etcd       string // URL of an external etcd; empty: the schedulers contain it
 	API        string // which clients the cluster is for, "raw" or "txn"; empty: the scheduler's default
 
 	TLS        *Certificates // nil: plain connections
@@ -137,14 +138,17 @@ func (c *Cluster) StartSchedulers() error {
 		if s.process != nil && !s.process.hasEnded() {
 			continue
 		}
-		arguments := []string{
-			"--name", s.name, "--data-dir", filepath.Join(c.options.Dir, s.name), "--listen-client-urls", c.URL(s.addr.at),
+		arguments := []string{"--name", s.name, "--listen-client-urls", c.URL(s.addr.at)}
+		if c.options.Etcd != "" {
+			arguments = append(arguments, "--etcd-endpoints", c.options.Etcd)
+		} else {
+			arguments = append(arguments, "--data-dir", filepath.Join(c.options.Dir, s.name))
 		}
 		arguments = append(arguments, c.options.TLS.Flags()...)
 		if c.options.API != "" {
 			arguments = append(arguments, "--api", c.options.API)
 		}
-		if len(peers) > 1 {
+		if len(peers) > 1 && c.options.Etcd == "" {
 			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.at), "--initial-cluster", strings.Join(peers, ","))
 		}
 		wait.Go(func() { s.process, _, failures[i] = launch(c.ctx, s.name, c.programs.Scheduler, arguments...) })
@@ -165,7 +169,7 @@ func (c *Cluster) Schedulers() (addresses []string) {
 func (c *Cluster) Listeners() []string {
 	addresses := c.Schedulers()
 	for _, s := range c.schedulers {
-		if len(c.schedulers) > 1 {
+		if len(c.schedulers) > 1 && c.options.Etcd == "" {
 			addresses = append(addresses, s.peer.at)
 		}
 	}
