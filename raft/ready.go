@@ -75,9 +75,9 @@ func (rn *RawNode) HasReady() bool {
 		rn.hardState() != rn.lastHard || r.softState() != rn.lastSoft || r.outputDue()
 }
 
-// outputDue reports whether buildOutput would build messages. A leader has reads to serve ([raft.readsDue]), or an
-// append is due to a member other than itself ([progress.due]). Another node has reads to forward
-// ([raft.forwardReadsDue]). It changes no state.
+// outputDue reports whether buildOutput would build messages. On a leader it would if reads can be served
+// ([raft.readsDue]), or if an append is due to another member ([progress.due]). On any other node it would if reads can
+// be forwarded ([raft.forwardReadsDue]). outputDue changes no state.
 func (r *raft) outputDue() bool {
 	if r.role != StateLeader {
 		return r.forwardReadsDue()
@@ -152,8 +152,11 @@ func (l *raftLog) applyLimit(async bool) uint64 {
 // lastHard). Messages and the number of immediate ones come from [outbox.take]. No message is immediate while the term
 // isn't durable (r.durableTerm), or with Config.SequentialAppend.
 //
-// take also appends a write to log.writes, for [raft.persistedTo]: the number, the last entry in progress, the term,
-// and the snapshot that isn't durable yet, if any.
+// committed comes from [raft.nextCommitted]. No later Ready returns these entries again ([raft.acceptApplying]), or the
+// same read states.
+//
+// Each Ready has a write in log.writes, for [raft.persistedTo]: its number, the last entry in progress, the term, and
+// the snapshot that isn't durable yet, if any.
 func (rn *RawNode) take(committed []Entry) Ready {
 	r := rn.r
 	rn.outstanding = true
@@ -203,8 +206,9 @@ func (r *raft) acceptApplying(committed []Entry) {
 	}
 }
 
-// take empties the outbox. It returns the immediate messages followed by the deferred ones, and the number of immediate
-// ones. The result belongs to the caller, so the outbox doesn't reuse its memory.
+// take removes the messages from the outbox; [RawNode.take] removes the read states. It returns the immediate messages
+// followed by the deferred ones, and the number of immediate ones. The result belongs to the caller, so the outbox
+// doesn't reuse its memory.
 func (o *outbox) take() (messages []Message, immediate int) {
 	messages, immediate = o.deferred, len(o.immediate)
 	if immediate > 0 {
@@ -273,6 +277,8 @@ func (rn *RawNode) Applied(index uint64) {
 // term is durable (r.durableTerm), and so is the log up to its last entry (stableTo). If one contained a snapshot, that
 // is no longer pending (log.snapshot), and is applied ([raft.appliedTo]). A leader's progress is up to date afterwards
 // ([raft.persisted]), even if no write was removed.
+//
+// A write never holds an outdated snapshot: a newer one empties log.writes ([raftLog.restore]).
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

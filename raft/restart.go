@@ -4,14 +4,16 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, for a start or restart. All its entries are durable: unstable is
-// empty, begins after the last entry, and has nothing to write. applied is the applied index that the caller reports,
-// and at least the last index that the snapshot covers, which is the one before the first entry. committed is the hard
-// state's, and at least applied. Entries up to applied don't have to be applied again (applying). lastTerm is the term
-// of the last entry. lastConfIndex is the last index, since the log isn't searched for configuration changes.
+// newRaftLog returns the log that storage holds, for a start or restart. In the result:
 //
-// newRaftLog wraps errors of storage with the failed read. It returns ErrBadConfig if the commit or applied index is
-// beyond the last entry, which no crash can cause.
+//   - all entries are durable: unstable is empty, begins after the last entry, and has nothing to write;
+//   - applied is the caller's, but at least the snapshot's index, FirstIndex-1. No entry up to it is applied again (applying);
+//   - committed is the hard state's, but at least applied;
+//   - lastTerm is the term of the last entry;
+//   - lastConfIndex is the last index, since the log isn't searched for configuration changes.
+//
+// An error of storage is wrapped, and says which read failed. newRaftLog returns ErrBadConfig if the commit or applied
+// index is beyond the last entry, which no crash can cause.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

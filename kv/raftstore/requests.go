@@ -84,7 +84,8 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc store.RequestContext) (a
 //   - it takes the engine snapshot after these checks, and afterwards the newest view of the region has the same Installs.
 //     Otherwise an installation was replacing the data meanwhile, and it must close the engine snapshot.
 //
-// The result is a [regionSnapshot] with the region and the term of the view.
+// The result is a [regionSnapshot] with the region and the term of the view. byLease also returns false if the engine fails to
+// take a snapshot, or if the region has no view, before or after. The clock of leases is [RaftStore.now].
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !fits(view, contextOf(rc), s.opts.ClusterID) || !view.Leads() || view.Installing ||

@@ -66,10 +66,10 @@ func (r *Replica) notLeader() error {
 
 // checkBatch returns an error unless every replica can apply the batch:
 //
-//   - ErrTooLarge: less than recordReserveBytes of engine.MaxBatchSize are left for the records written with the batch;
+//   - ErrTooLarge: the batch exceeds engine.MaxBatchSize minus recordReserveBytes, the room for the store's own records;
 //   - the error of Batch.Check: some engine would refuse a key or value;
 //   - ErrUnknownCF: the batch touches engine.Meta, which belongs to the store;
-//   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange).
+//   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error has the operation's Key.
 //
 // The result depends on the batch and the region only. A write is checked when it is proposed and again when it is applied.
 func checkBatch(batch *engine.Batch, reg *region.Region) error {

@@ -10,8 +10,8 @@ import (
 
 // persist adds a Ready to the work of a turn, which may already hold the work of other peers. Afterwards
 //
-//   - Log has the snapshot, the entries (appendEntries), and the hard state unless it is empty, in this order. A region that the
-//     log does not know is created first (ensureLogExists);
+//   - Log has the snapshot, the entries (appendEntries), and the hard state unless it is empty, in this order. If the log does
+//     not know the region, the region is created before its first write (ensureLogExists);
 //   - Durability is Synced if the Ready has MustSync. Otherwise it keeps its value: another peer may need the sync;
 //   - Immediate and Deferred have the Ready's messages (buildMessages);
 //   - each received snapshot is installed or discarded (acceptSnapshot), also if the Ready has none: raft may have refused one.
@@ -49,9 +49,10 @@ func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	r.compact.appended(entries)
 }
 
-// buildMessages returns out with the raft messages appended, each with the region, this peer, the receiver as the peer cache
-// knows it (get), and the region's applied epoch. A MsgSnap becomes a stream instead (stream). A message to a peer that the cache
-// doesn't have is dropped; raft allows messages to be lost.
+// buildMessages appends the raft messages to out and returns it. Each Message names the region, its applied epoch, this peer and
+// the receiver ([peerCache.get]). A message to an unknown receiver is dropped; raft allows messages to be lost.
+//
+// A MsgSnap goes to [Replica.stream] instead, even if its receiver is unknown.
 func (r *Replica) buildMessages(out []Message, messages []raft.Message, w *Work) []Message {
 	for i := range messages {
 		m := &messages[i]

@@ -65,7 +65,7 @@ func (r *Replica) processReady(w *Work) error {
 
 // Done reports that the Work of the last Ready was carried out. Raft then knows which Ready is persisted (Persisted) and up to
 // which index entries are applied (Applied), as inProgress says; 0 means that there is nothing to report. Each is reported once.
-// The view in next is the published one.
+// Readers now have the view of this turn, so r.published equals r.next afterwards.
 func (r *Replica) Done() {
 	if r.inProgress.number > 0 {
 		r.node.Persisted(r.inProgress.number)

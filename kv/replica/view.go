@@ -4,10 +4,10 @@ package replica
 
 import "time"
 
-// publish adds the present state of the peer ([Replica.view]) to Work.Views, unless it says nothing new (sameView). next is that
-// state, also if it is not added.
+// publish adds the present view ([Replica.view]) to Work.Views if it differs from r.published (sameView). In either case r.next
+// is the present view afterwards. Only Done changes r.published.
 //
-// If the published view has a lease that ends later than the present one, it is revoked (RevokeLease).
+// If the lease has become shorter or is gone, the published lease is revoked (RevokeLease).
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
 	if r.next.LeaseUntil < r.published.LeaseUntil {
@@ -18,7 +18,7 @@ func (r *Replica) publish(w *Work) {
 	}
 }
 
-// RevokeLease adds the published view without its lease to Work.Revoked. If it has no lease, RevokeLease does nothing.
+// RevokeLease adds a copy of r.published without its lease to Work.Revoked. If there is no lease, it does nothing.
 func (r *Replica) RevokeLease(w *Work) {
 	if r.published.LeaseUntil > 0 {
 		v := r.published
@@ -47,7 +47,7 @@ func (r *Replica) view() View {
 //   - if raft has none (raft.LeaseTicks returns 0);
 //   - until an entry of the leader's own term is applied. Only then does the data store hold everything that earlier leaders have
 //     acknowledged;
-//   - if the peer was removed, or is installing a snapshot: applied is then of an earlier term.
+//   - if the peer was removed, or is installing a snapshot.
 //
 // The lease starts at tickedAt, the time at which the last tick was due, and lasts LeaseTicks times Config.TickInterval. A tick
 // may have been processed late, but the promise of the quorum started on time.

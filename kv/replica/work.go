@@ -69,7 +69,7 @@ type Answer struct {
 //  2. take an engine snapshot;
 //  3. the newest View still has the same Installs. Otherwise the snapshot may mix old and new data.
 //
-// The lease must be valid at step 1 only: the engine snapshot of step 2 holds every write that was acknowledged until then.
+// The lease may end after step 1: the engine snapshot still holds every write that was acknowledged before the read began.
 type View struct {
 	Region region.Region
 	Peer   region.Peer

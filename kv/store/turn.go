@@ -122,13 +122,13 @@ func (s *Store) gather() []Effect {
 // effects turns work into effects, in the order of the fields of replica.Work:
 //
 //	Publish    Revoked
-//	Send       Immediate (send)
+//	Send       Immediate ([Store.send])
 //	WriteLog   Log with its Durability, once for all regions; counted (countLogWrite)
-//	Send       Deferred (send)
+//	Send       Deferred ([Store.send])
 //	WriteData  one for each batch of Data; counted in stats.DataWrites
 //	Answer     Answers
 //	Publish    Views
-//	           background work (background)
+//	           background work ([Store.background])
 //
 // Empty effects are left out. In particular there is no WriteLog for an empty Log, whatever its Durability.
 func (s *Store) effects(w *replica.Work) []Effect {
@@ -155,6 +155,7 @@ func (s *Store) effects(w *replica.Work) []Effect {
 	return s.background(list, w)
 }
 
+// send appends a Send effect to list, unless there are no messages, and counts the messages.
 func (s *Store) send(list []Effect, messages []replica.Message) []Effect {
 	if len(messages) == 0 {
 		return list
