@@ -23,7 +23,7 @@ import (
 	scheduler "tinykv/scheduler/node"
 )
 
-// standaloneStore is a standalone.Storage as a node needs it.
+// standaloneStore adapts standalone.Storage to the storage interface.
 type standaloneStore struct {
 	*standalone.Storage
 	data engine.Engine
@@ -94,7 +94,7 @@ func (n *Node) checkSchedulerData() error {
 	return err
 }
 
-// execute implements storage. The scheduler orders nothing, because there is no other store.
+// execute implements storage. It does nothing: with one store, the scheduler has no peer or leader to move.
 func (*standaloneStore) execute(context.Context, client.Order) error { return nil }
 
 // Views implements storage: there is one region, and it never changes.

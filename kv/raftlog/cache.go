@@ -1,4 +1,4 @@
-// The entry cache holds the newest entries of each region. Followers are sent these entries and replicas apply them, so a
+// The entry cache holds the newest entries of each region. The leader sends these entries and replicas apply them, so a
 // healthy cluster reads no entry from disk.
 
 package raftlog
@@ -28,12 +28,11 @@ type regionLog struct {
 // cacheFrom returns the index of the first cached entry, or the index after the last entry if the cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend makes the cache end with entries, which have just been written. The cached entries before them stay,
-// unless that would leave a gap; those that they replace are gone. lastBefore is the index of the log's last entry
-// before the write.
+// cacheAppend makes the cache end with entries, which have just been written. Cached entries before them stay, and
+// replaced ones are gone. lastBefore is the index of the log's last entry before the write.
 //
-// Slices of the cache that callers hold don't change (G4). The cached bytes, of the region and of the log, remain the
-// size of what is cached (see cacheCount, cacheDrop).
+// Slices of the cache that callers hold don't change (G4). r.cacheBytes and l.cacheBytes always equal the size of the
+// cached entries (see cacheCount, cacheDrop).
 func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.Entry) {
 	from := lastBefore + 1 - uint64(len(r.cache))
 	switch first := entries[0].Index; {
@@ -52,6 +51,7 @@ func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.
 	}
 }
 
+// cacheCount adds the size of an entry to r.cacheBytes and l.cacheBytes, or subtracts it if sign is negative.
 func (l *engineLog) cacheCount(r *regionLog, e *raft.Entry, sign int) {
 	if sign < 0 {
 		r.cacheBytes -= sizeOf(e)

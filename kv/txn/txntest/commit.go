@@ -11,7 +11,7 @@ import (
 	"tinykv/kv/txn"
 )
 
-// commit commits the writes of a transaction in one of three ways, and records what the client knows about the outcome.
+// commit commits a transaction by one-phase, async or two-phase commit, and records what the client knows about the outcome.
 func (c *client) commit(t *transaction) {
 	t.primary = t.writes[0].key
 	var regions [2][]txn.Mutation
@@ -31,7 +31,7 @@ func (c *client) commit(t *transaction) {
 	}
 	var minCommitTS uint64
 	for i := range regions {
-		r := (i + c.random.IntN(2)) % 2 // sometimes the same region twice, and then the other one
+		r := (i + c.random.IntN(2)) % 2 // an extra prewrite of a random region, so prewrites are repeated and reordered
 		for _, r := range []int{r, i} {
 			if len(regions[r]) == 0 {
 				continue
