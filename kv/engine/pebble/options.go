@@ -80,13 +80,22 @@ func (o *Options) shape() shape {
 	return shape{memTableBytes: 8 << 20, memTables: 4, overlapping: 2}
 }
 
+// cacheSize returns the size of the block cache in bytes. Pebble charges its memory tables to the cache: the current one, and one that
+// it keeps for reuse. Unless they are added, no block stays in the cache.
+func (o *Options) cacheSize() int64 {
+	if o.ShortLived {
+		return cacheBytes // a raft log has its own cache
+	}
+	return cacheBytes + 2*int64(o.shape().memTableBytes)
+}
+
 func pebbleOptions(opts Options, lock *pebble.Lock) *pebble.Options {
 	log, shape := opts.Logger, opts.shape()
 	o := &pebble.Options{
 		FS:                          opts.FS,
 		Lock:                        lock,
 		DisableWAL:                  opts.Unlogged,
-		CacheSize:                   cacheBytes,
+		CacheSize:                   opts.cacheSize(),
 		MemTableSize:                shape.memTableBytes,
 		MemTableStopWritesThreshold: shape.memTables,
 		L0CompactionThreshold:       shape.overlapping,

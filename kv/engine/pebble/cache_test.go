@@ -1,0 +1,31 @@
+package pebble
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+)
+
+func TestBlocksStayInTheCacheBesideMemoryTablesOfFullSize(t *testing.T) {
+	e, err := Open("store", Options{FS: vfs.NewMem(), Unlogged: true})
+	require.NoError(t, err)
+	defer e.Close()
+	for i := range 1200 { // 75 MiB: each memory table is twice as large as the one before, up to its full size
+		var b engine.Batch
+		b.Put(engine.Default, []byte{byte(i >> 8), byte(i)}, make([]byte, 64<<10))
+		require.NoError(t, e.Write(&b, engine.Buffered))
+	}
+	require.NoError(t, e.db.Flush())
+	snap, err := e.Snapshot()
+	require.NoError(t, err)
+	defer snap.Close()
+	for i := range 100 {
+		_, err := snap.Get(engine.Default, []byte{0, byte(i)})
+		require.NoError(t, err)
+	}
+	assert.GreaterOrEqual(t, e.db.Metrics().BlockCache.Size, int64(100*64<<10), "bytes in the cache after 100 reads of 64 KiB")
+}
