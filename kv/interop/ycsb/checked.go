@@ -1,7 +1,7 @@
 // The checks that go-ycsb itself lacks. There, threads continue after an error, reads and updates of a missing row succeed, and
 // the result of a scan is ignored. Here
 //
-//   - any error of any operation makes the whole run fail;
+//   - any error of any operation makes the whole run fail, except a write conflict: that transaction is counted and repeated;
 //   - every read after the acknowledged insert of a row returns all its fields; go-ycsb compares the values (its data integrity
 //     mode, which ends the program at the first wrong byte);
 //   - a scan returns the expected number of rows, in order, and begins at the requested row;
@@ -23,6 +23,7 @@ import (
 
 	"github.com/pingcap/go-ycsb/pkg/prop"
 	"github.com/pingcap/go-ycsb/pkg/ycsb"
+	tikverr "github.com/tikv/client-go/v2/error"
 )
 
 // maxErrors is the number of errors that a report shows.
@@ -31,9 +32,10 @@ const maxErrors = 10
 // checkedDB wraps the benchmark's database and checks its results.
 type checkedDB struct {
 	ycsb.DB
-	model *model
+	model         *model
+	transactional bool
 
-	reads, updates, inserts, scans, failures atomic.Int64
+	reads, updates, inserts, scans, conflicts, failures atomic.Int64
 
 	mu     sync.Mutex
 	errors []error // the first few
@@ -55,9 +57,22 @@ func (c *checkedDB) find(ctx context.Context, table, key string, fields []string
 	return row, err
 }
 
-// Update reads and writes the whole row, as the database's own Update does, but also returns the error of the read.
+// retryConflicts runs a write until it ends without a write conflict, or until ctx ends.
+func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) error {
+	for {
+		if err := write(); !tikverr.IsErrWriteConflict(err) || ctx.Err() != nil {
+			return err
+		}
+		c.conflicts.Add(1)
+	}
+}
+
+// Update reads and writes the whole row. The raw database's own Update isn't used, because it ignores the error of its read.
 func (c *checkedDB) Update(ctx context.Context, table, key string, values map[string][]byte) error {
 	c.updates.Add(1)
+	if c.transactional {
+		return c.record("update", key, c.retryConflicts(ctx, func() error { return c.DB.Update(ctx, table, key, values) }))
+	}
 	row, err := c.find(ctx, table, key, nil)
 	if err == nil && row == nil {
 		err = errors.New("there is no such row")
@@ -71,7 +86,7 @@ func (c *checkedDB) Update(ctx context.Context, table, key string, values map[st
 
 func (c *checkedDB) Insert(ctx context.Context, table, key string, values map[string][]byte) error {
 	c.inserts.Add(1)
-	err := c.DB.Insert(ctx, table, key, values)
+	err := c.retryConflicts(ctx, func() error { return c.DB.Insert(ctx, table, key, values) })
 	if err == nil {
 		c.model.add(key, values)
 	}

@@ -3,6 +3,8 @@
 //
 //	go run ./ycsb                                 (in kv/interop: its own server in a temporary directory)
 //	go run ./ycsb -stores 3                       (a cluster)
+//	go run ./ycsb -api txn                        (each operation is a transaction)
+//	go run ./ycsb -api raw,txn                    (a raw and a transactional client at the same time)
 //	go run ./ycsb -stores 3 -split-mib 32 -records 1000000 -workloads ""      (the load alone, into regions that split)
 //	go run ./ycsb -engine badger -records 100000 -operations 100000
 //	go run ./ycsb -scheduler 127.0.0.1:2379       (a running server; the table usertable is emptied first)
@@ -31,6 +33,7 @@ import (
 type settings struct {
 	scheduler  string // address of a running placement driver; empty starts a server
 	engine     string // of a single store
+	api        string // raw, txn, or raw,txn
 	stores     int    // to start; 1: a single store without replicas
 	programs   string // directory of the servers' executables; empty: build them
 	records    int    // rows to load
@@ -44,6 +47,7 @@ func main() {
 	var s settings
 	flag.StringVar(&s.scheduler, "scheduler", "", "address of a running scheduler; empty starts one, with stores")
 	flag.StringVar(&s.engine, "engine", "pebble", "engine of a single store")
+	flag.StringVar(&s.api, "api", "raw", "API of the client: raw or txn; raw,txn runs both clients at the same time")
 	flag.IntVar(&s.stores, "stores", 1, "number of stores to start; with three, each row has three replicas")
 	flag.StringVar(&s.programs, "programs", "", "directory with the executables kv and scheduler; empty builds them")
 	flag.IntVar(&s.records, "records", 100_000, "number of rows to load, 1 KB each")
@@ -109,7 +113,10 @@ type servers interface {
 // start starts the servers and returns the scheduler's address.
 func (s settings) start(ctx context.Context, p process.Programs, dir string) (servers, string, error) {
 	if s.stores > 1 {
-		o := process.ClusterOptions{Dir: dir, Stores: s.stores, API: "raw"} // its regions split between any two rows
+		o := process.ClusterOptions{Dir: dir, Stores: s.stores, API: "txn"}
+		if s.api == "raw" {
+			o.API = "raw" // its regions split between any two rows
+		}
 		if s.splitMiB > 0 {
 			o.StoreFlags = []string{"--region-max-size", fmt.Sprintf("%dMiB", s.maxRegionMiB()), "--region-split-size", fmt.Sprintf("%dMiB", s.splitMiB)}
 		}
@@ -133,6 +140,12 @@ func (s settings) check() error {
 	if s.threads < 1 || s.records < s.threads || s.operations < 10*s.threads {
 		return fmt.Errorf("need at least as many records as threads and ten times as many operations; got %d, %d, %d",
 			s.records, s.threads, s.operations)
+	}
+	if s.api != "raw" && s.api != "txn" && s.api != "raw,txn" {
+		return fmt.Errorf("there is no API %q: use raw, txn or raw,txn", s.api)
+	}
+	if s.splitMiB > 0 && s.api != "raw" {
+		return errors.New("-split-mib measures regions by their raw pairs: use -api raw")
 	}
 	if s.stores < 1 || s.stores%2 == 0 {
 		return fmt.Errorf("need an odd number of stores; got %d", s.stores)

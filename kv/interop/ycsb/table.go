@@ -14,6 +14,7 @@ import (
 	"github.com/pingcap/go-ycsb/pkg/util"
 	"github.com/tikv/client-go/v2/rawkv"
 	"github.com/tikv/client-go/v2/tikv"
+	"github.com/tikv/client-go/v2/txnkv"
 )
 
 // A row's key is the table's name, a colon and the row's name.
@@ -22,38 +23,74 @@ const (
 	tableEnd    = "usertable;" // the colon's successor
 )
 
+// A table is the rows of one API. The raw and the transactional table have the same keys, and don't see each other.
 type table struct {
-	client *rawkv.Client
+	api   string // raw or txn
+	model *model
+	raw   *rawkv.Client // one of the two clients is nil
+	txn   *txnkv.Client
 }
 
-func openTable(ctx context.Context, scheduler string) (*table, error) {
-	client, err := rawkv.NewClientWithOpts(ctx, []string{scheduler})
+func openTable(ctx context.Context, scheduler, api string) (t *table, err error) {
+	t = &table{api: api, model: newModel()}
+	if api == "raw" {
+		t.raw, err = rawkv.NewClientWithOpts(ctx, []string{scheduler})
+	} else {
+		t.txn, err = txnkv.NewClient([]string{scheduler})
+	}
 	if err != nil {
 		return nil, fmt.Errorf("connect a client to %s: %w", scheduler, err)
 	}
-	return &table{client: client}, nil
+	return t, nil
 }
 
-func (t *table) close() { t.client.Close() }
+func (t *table) close() error {
+	if t.raw != nil {
+		return t.raw.Close()
+	}
+	return t.txn.Close()
+}
 
 // empty removes all rows.
 func (t *table) empty(ctx context.Context) error {
-	if err := t.client.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd)); err != nil {
-		return fmt.Errorf("empty the table: %w", err)
+	if t.raw != nil {
+		return t.raw.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd))
 	}
-	return nil
+	_, err := t.txn.DeleteRange(ctx, []byte(tablePrefix), []byte(tableEnd), 1)
+	return err
+}
+
+// scan returns at most scanRows rows, from the key start on.
+func (t *table) scan(ctx context.Context, start []byte) (keys, values [][]byte, err error) {
+	if t.raw != nil {
+		return t.raw.Scan(ctx, start, []byte(tableEnd), scanRows)
+	}
+	now, err := t.txn.GetTimestamp(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	it, err := t.txn.GetSnapshot(now).Iter(start, []byte(tableEnd))
+	if err != nil {
+		return nil, nil, err
+	}
+	defer it.Close()
+	for ; err == nil && it.Valid() && len(keys) < scanRows; err = it.Next() {
+		keys, values = append(keys, it.Key()), append(values, it.Value())
+	}
+	return keys, values, err
 }
 
 // scanRows is how many rows one scan returns, of 1 KB each.
 const scanRows = 2000
 
 // verify checks that the table has exactly the rows of the model.
-func (t *table) verify(ctx context.Context, m *model) error {
+func (t *table) verify(ctx context.Context) error {
+	m := t.model
 	codec := util.NewRowCodec(properties.NewProperties())
 	found, sum := 0, uint64(0)
 	start := []byte(tablePrefix)
 	for {
-		keys, values, err := t.client.Scan(ctx, start, []byte(tableEnd), scanRows)
+		keys, values, err := t.scan(ctx, start)
 		if err != nil {
 			return fmt.Errorf("scan the whole table: %w", err)
 		}
@@ -108,7 +145,7 @@ func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) erro
 		for _, r := range regions {
 			now := state{r.Meta.GetId(), r.Meta.GetRegionEpoch().GetVersion()}
 			if _, ok := known[now]; !ok {
-				sum, err := t.client.Checksum(ctx, r.Meta.GetStartKey(), r.Meta.GetEndKey())
+				sum, err := t.raw.Checksum(ctx, r.Meta.GetStartKey(), r.Meta.GetEndKey())
 				if err != nil {
 					return fmt.Errorf("read region %d: %w", now.region, err)
 				}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/magiconair/properties"
@@ -37,24 +39,29 @@ var workloads = map[rune]mix{
 // maxScanRows is the maximum number of rows of a scan in workload E. The numbers are uniformly distributed.
 const maxScanRows = 100
 
-// bench loads the table and runs the workloads one by one. At the end the table must have exactly the acknowledged rows.
+// bench loads a table for each API and runs the workloads one by one. At the end each table must have exactly the acknowledged rows.
 func bench(ctx context.Context, s settings, out io.Writer) error {
-	table, err := openTable(ctx, s.scheduler)
-	if err != nil {
-		return err
+	var tables []*table
+	for api := range strings.SplitSeq(s.api, ",") {
+		t, err := openTable(ctx, s.scheduler, api)
+		if err != nil {
+			return err
+		}
+		defer t.close()
+		if err := t.empty(ctx); err != nil {
+			return fmt.Errorf("empty the %s table: %w", api, err)
+		}
+		tables = append(tables, t)
 	}
-	defer table.close()
-	if err := table.empty(ctx); err != nil {
-		return err
-	}
-	model := newModel()
 	total := time.Now()
-	if err := phase(ctx, s, "load", mix{name: "insert all", insert: 1}, s.records, model, out); err != nil {
+	if err := phase(ctx, s, "load", mix{name: "insert all", insert: 1}, s.records, tables, out); err != nil {
 		return err
 	}
-	model.sort()
+	for _, t := range tables {
+		t.model.sort()
+	}
 	if s.splitMiB > 0 {
-		if err := table.awaitSplits(ctx, s, out); err != nil {
+		if err := tables[0].awaitSplits(ctx, s, out); err != nil {
 			return err
 		}
 	}
@@ -63,47 +70,62 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 		if letter == 'e' {
 			operations /= 10
 		}
-		if err := phase(ctx, s, string(letter), workloads[letter], operations, model, out); err != nil {
+		if err := phase(ctx, s, string(letter), workloads[letter], operations, tables, out); err != nil {
 			return err
 		}
 	}
-	if err := table.verify(ctx, model); err != nil {
-		return err
+	for _, t := range tables {
+		if err := t.verify(ctx); err != nil {
+			return fmt.Errorf("%s: %w", t.api, err)
+		}
+		fmt.Fprintf(out, "all: %.1f s; the %s table has exactly the %d acknowledged rows, with the checksum %016x\n",
+			time.Since(total).Seconds(), t.api, t.model.len(), t.model.sum)
 	}
-	fmt.Fprintf(out, "all: %.1f s; the table has exactly the %d acknowledged rows, with the checksum %016x\n",
-		time.Since(total).Seconds(), model.len(), model.sum)
 	return nil
 }
 
-// phase runs the load or one workload, and returns an error if any operation failed.
-func phase(
-	ctx context.Context, s settings, letter string, m mix, operations int, model *model, out io.Writer,
-) error {
-	p := propertiesOf(s, letter, m, operations)
-	measurement.InitMeasure(p)
-	workload, err := ycsb.GetWorkloadCreator("core").Create(p)
-	if err != nil {
-		return fmt.Errorf("create workload %s: %w", letter, err)
+// phase runs the load or one workload on all tables at the same time, and returns an error if any operation failed.
+func phase(ctx context.Context, s settings, letter string, m mix, operations int, tables []*table, out io.Writer) error {
+	measurement.InitMeasure(propertiesOf(s, letter, m, operations))
+	var databases []*checkedDB
+	var clients []*client.Client
+	for _, t := range tables {
+		p := propertiesOf(s, letter, m, operations)
+		p.MustSet("tikv.type", t.api)
+		workload, err := ycsb.GetWorkloadCreator("core").Create(p)
+		if err != nil {
+			return fmt.Errorf("create workload %s: %w", letter, err)
+		}
+		database, err := ycsb.GetDBCreator("tikv").Create(p)
+		if err != nil {
+			return fmt.Errorf("connect the client to %s: %w", s.scheduler, err)
+		}
+		defer database.Close()
+		checked := &checkedDB{DB: database, model: t.model, transactional: t.txn != nil}
+		databases, clients = append(databases, checked), append(clients, client.NewClient(p, workload, client.DbWrapper{DB: checked}))
 	}
-	database, err := ycsb.GetDBCreator("tikv").Create(p)
-	if err != nil {
-		return fmt.Errorf("connect the client to %s: %w", s.scheduler, err)
-	}
-	defer database.Close()
-	checked := &checkedDB{DB: database, model: model}
 
-	start := time.Now()
-	client.NewClient(p, workload, client.DbWrapper{DB: checked}).Run(ctx)
+	seconds := make([]float64, len(clients))
+	var running sync.WaitGroup
+	for i, c := range clients {
+		running.Go(func() {
+			start := time.Now()
+			c.Run(ctx)
+			seconds[i] = time.Since(start).Seconds()
+		})
+	}
+	running.Wait()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	seconds := time.Since(start).Seconds()
-	fmt.Fprintf(out, "%s (%s): %d operations in %.1f s, %.0f/s\n",
-		letter, m.name, operations, seconds, float64(operations)/seconds)
-	measurement.Output()
-	if err := checked.check(m, operations); err != nil {
-		return fmt.Errorf("workload %s: %w", letter, err)
+	for i, t := range tables {
+		fmt.Fprintf(out, "%s (%s), %s: %d operations in %.1f s, %.0f/s, %d write conflicts\n",
+			letter, m.name, t.api, operations, seconds[i], float64(operations)/seconds[i], databases[i].conflicts.Load())
+		if err := databases[i].check(m, operations); err != nil {
+			return fmt.Errorf("workload %s, %s: %w", letter, t.api, err)
+		}
 	}
+	measurement.Output()
 	return nil
 }
 
@@ -114,7 +136,6 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	share := func(name string, value float64) { set(name, strconv.FormatFloat(value, 'f', -1, 64)) }
 
 	set("tikv.pd", s.scheduler)
-	set("tikv.type", "raw")
 	set("tikv.conncount", 4)
 	set(prop.RecordCount, s.records)
 	set(prop.ThreadCount, s.threads)
