@@ -28,6 +28,8 @@ type system struct {
 	put      func(c int, key, value []byte) error
 	get      func(c int, key []byte) error // linearizable
 	getStale func(c int, key []byte) error // of whatever the asked member has; nil: there is no such read
+	// transact reads keys and writes them in one transaction. It reports false if a write conflict aborts the transaction.
+	transact func(c int, keys [][]byte) (committed bool, err error)
 }
 
 // load writes all keys.
@@ -55,8 +57,7 @@ func (s *system) load(b *testing.B) {
 func startStores(b *testing.B, reads string) (unary, frames *system) {
 	b.Helper()
 	c := startCluster(b, reads)
-	pids := pidsOf(c)
-	unary, frames = stores(b, c.SchedulerAddr(), pids, false), stores(b, c.SchedulerAddr(), pids, true)
+	unary, frames = stores(b, c, false), stores(b, c, true)
 	unary.load(b)
 	return unary, frames
 }
@@ -83,17 +84,24 @@ func pidsOf(c *play.Cluster) (pids []int) {
 	return pids
 }
 
-// stores is a system of ours by unary calls, or by frames of BatchCommands.
-func stores(b *testing.B, scheduler string, pids []int, frames bool) *system {
+// newClient returns a client and a context, which end with the benchmark.
+func newClient(b *testing.B, cluster *play.Cluster, frames bool) (context.Context, *client.Client) {
 	b.Helper()
-	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Batch: frames})
+	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: frames})
 	require.NoError(b, err)
 	b.Cleanup(func() { c.Close() })
 	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
 	b.Cleanup(cancel)
+	return ctx, c
+}
+
+// stores is a system of ours by unary calls, or by frames of BatchCommands.
+func stores(b *testing.B, cluster *play.Cluster, frames bool) *system {
+	b.Helper()
+	ctx, c := newClient(b, cluster, frames)
 	raw := c.Raw()
 	return &system{
-		pids: pids,
+		pids: pidsOf(cluster),
 		put:  func(_ int, key, value []byte) error { return raw.Put(ctx, key, value) },
 		get: func(_ int, key []byte) error {
 			_, found, err := raw.Get(ctx, key)

@@ -18,6 +18,11 @@
 //	cd kv/bench && go test -bench Cluster -rounds 5
 //	cd kv/bench && go test -bench 'Cluster/./(etcd|lease)/.*/put/100' -rounds 5
 //
+// BenchmarkTransactions compares the three ways to commit with etcd's Txn. BenchmarkScan reads a million keys in one transaction.
+//
+//	cd kv/bench && go test -bench Transactions -rounds 3
+//	cd kv/bench && go test -bench Scan -benchtime 3x
+//
 // # What the columns say
 //
 //	ops/s           operations per second, of all clients together

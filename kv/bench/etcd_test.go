@@ -111,8 +111,27 @@ func startEtcd(b *testing.B) *system {
 	sys.getStale = func(c int, key []byte) error {
 		return found(clients[c%connections].Get(ctx, string(key), clientv3.WithSerializable()))
 	}
+	sys.transact = func(c int, keys [][]byte) (bool, error) { return etcdTransact(ctx, clients[c%connections], keys) }
 	sys.load(b)
 	return sys
+}
+
+// etcdTransact reads keys with one Txn. A second Txn writes them if their revisions are still the same.
+func etcdTransact(ctx context.Context, c *clientv3.Client, keys [][]byte) (committed bool, err error) {
+	var gets, puts []clientv3.Op
+	for _, k := range keys {
+		gets, puts = append(gets, clientv3.OpGet(string(k))), append(puts, clientv3.OpPut(string(k), string(value())))
+	}
+	read, err := c.Txn(ctx).Then(gets...).Commit()
+	if err != nil {
+		return false, err
+	}
+	var unchanged []clientv3.Cmp
+	for _, k := range keys {
+		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(string(k)), "<", read.Header.Revision+1))
+	}
+	written, err := c.Txn(ctx).If(unchanged...).Then(puts...).Commit()
+	return err == nil && written.Succeeded, err
 }
 
 func found(resp *clientv3.GetResponse, err error) error {

@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/client"
 	"tinykv/kv/play"
 )
 
@@ -28,16 +27,19 @@ const (
 // split divides the keys into a number of regions.
 func split(b *testing.B, c *play.Cluster, regions int) {
 	b.Helper()
-	cl, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
-	require.NoError(b, err)
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
-	defer cancel()
 	var keys [][]byte
 	for i := 1; i < regions; i++ {
 		keys = append(keys, fmt.Appendf(nil, "%016x", uint64(i)*(math.MaxUint64/uint64(regions))))
 	}
+	splitAt(b, c, keys...)
+}
+
+// splitAt makes each key the start of a region.
+func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
+	b.Helper()
+	ctx, cl := newClient(b, c, false)
 	for done := 0; len(keys) > 0 && done < 100; {
+		var err error
 		_, done, err = cl.Scheduler().SplitRegions(ctx, keys)
 		require.NoError(b, err)
 	}
@@ -46,11 +48,7 @@ func split(b *testing.B, c *play.Cluster, regions int) {
 // heapOf returns what the stores of a cluster have on their heaps after a garbage collection, in KiB.
 func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 	b.Helper()
-	cl, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
-	require.NoError(b, err)
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
+	ctx, cl := newClient(b, c, false)
 	infos, err := cl.Scheduler().Stores(ctx)
 	require.NoError(b, err)
 	get := func(addr, path string) string {
@@ -85,7 +83,7 @@ func idle(b *testing.B, pids []int) float64 {
 func BenchmarkIdleRegions(b *testing.B) {
 	c := startCluster(b, "lease")
 	pids := pidsOf(c)
-	s := stores(b, c.SchedulerAddr(), pids, false)
+	s := stores(b, c, false)
 	s.load(b)
 	one, heap := idle(b, pids), heapOf(b, c)
 	split(b, c, manyRegions)
@@ -117,7 +115,7 @@ func BenchmarkPutRegions(b *testing.B) {
 	systems := make([]*system, len(counts))
 	for i, regions := range counts {
 		c := startCluster(b, "lease")
-		systems[i] = stores(b, c.SchedulerAddr(), pidsOf(c), true)
+		systems[i] = stores(b, c, true)
 		systems[i].load(b)
 		split(b, c, regions)
 	}
