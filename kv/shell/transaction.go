@@ -100,6 +100,8 @@ func explain(err error) error {
 	switch {
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
 		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
+	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
+		return fmt.Errorf("conflict: a transaction that began later has locked %s; nothing was written: begin again", truncate(conflict.Key))
 	case errors.As(err, &conflict):
 		return fmt.Errorf("conflict: another transaction has committed %s at %s, after this one began; nothing was written: begin again",
 			truncate(conflict.Key), formatTS(conflict.ConflictCommitTS))

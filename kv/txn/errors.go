@@ -35,13 +35,17 @@ type WriteConflictError struct {
 	StartTS          uint64
 	Key, Primary     []byte
 	ConflictStartTS  uint64 // of the other transaction
-	ConflictCommitTS uint64
+	ConflictCommitTS uint64 // 0: it has only locked the key so far
 	Reason           ConflictReason
 }
 
 func (e *WriteConflictError) Error() string {
 	if e.Reason == SelfRolledBack {
 		return fmt.Sprintf("transaction %d was rolled back on key %s", e.StartTS, quote(e.Key))
+	}
+	if e.ConflictCommitTS == 0 {
+		return fmt.Sprintf("write conflict on key %s: transaction %d began before transaction %d, which has locked the key",
+			quote(e.Key), e.StartTS, e.ConflictStartTS)
 	}
 	return fmt.Sprintf("write conflict on key %s: transaction %d began before transaction %d committed at %d",
 		quote(e.Key), e.StartTS, e.ConflictStartTS, e.ConflictCommitTS)

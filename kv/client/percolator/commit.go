@@ -60,7 +60,7 @@ const (
 
 // Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing. Then call Finish.
 //
-// Errors: WriteConflictError, if another transaction has written one of the keys since this one began: begin again.
+// Errors: WriteConflictError, if another transaction has written or locked one of the keys since this one began: begin again.
 // TxnLockNotFoundError, if another client has rolled it back because it took too long. KeyIsLockedError, if another transaction
 // had locked a key until the end of ctx. ErrUndetermined. ErrEnded.
 func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, err error) {
@@ -155,6 +155,8 @@ func isRefusal(err error) bool {
 // prewrite locks all keys with their new values. If other transactions have locked some of them, it resolves these locks and
 // tries again with these keys. Afterwards the transaction is committed if commitTS is set: in one phase, at that timestamp; or if
 // async is still true: at minCommitTS, the greatest that a store has returned.
+//
+// Before it resolves locks, checkWait must allow that. Otherwise prewrite returns the error of checkWait.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async || c.onePhase {
 		// The stores choose the commit timestamp. It must be above those of all transactions that have committed by now.
@@ -184,8 +186,27 @@ func (c *commit) prewrite(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if err := c.checkWait(attempt, locks); err != nil {
+			return err
+		}
 		if err := resolve(ctx, c.Cluster, attempt, &txn.Read{}, locks); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkWait returns a WriteConflictError if the commit should not wait for the locks that an attempt has met. Attempts count from 0.
+//
+// A commit waits only for older transactions, so two commits never wait for each other. TiKV's client has the same rule. It costs
+// little: if the younger transaction commits, this one conflicts with it anyway.
+func (c *commit) checkWait(attempt int, locks []*txn.KeyIsLockedError) error {
+	if attempt == 0 || c.unanswered { // the locks may belong to dead clients, or a copy of the prewrite may still succeed
+		return nil
+	}
+	for _, l := range locks {
+		if l.Lock.StartTS > c.TS {
+			return &txn.WriteConflictError{StartTS: c.TS, Key: l.Key, Primary: c.primary, ConflictStartTS: l.Lock.StartTS, Reason: txn.Optimistic}
 		}
 	}
 	return nil

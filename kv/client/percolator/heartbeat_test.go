@@ -68,3 +68,12 @@ func TestCommitThatWaitsDoesNotKeepItsLocks(t *testing.T) {
 	assert.Equal(t, 2, c.prewrites)
 	assert.Equal(t, 1, c.heartbeats, "only before the transaction had to wait")
 }
+
+func TestCommitWaitsOnlyForOlderTransactions(t *testing.T) {
+	c := &commit{Transaction: &Transaction{Snapshot: Snapshot{TS: 5}}}
+	older, younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 4}}}, []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
+	assert.NoError(t, c.checkWait(1, older))
+	assert.ErrorAs(t, c.checkWait(1, younger), new(*txn.WriteConflictError))
+	c.unanswered = true
+	assert.NoError(t, c.checkWait(1, younger), "a copy of the prewrite may still commit the transaction")
+}

@@ -94,8 +94,8 @@ func (t *Transaction) choosePrimary(key []byte) []byte {
 
 // Heartbeat prolongs the life of the transaction's locks, if it has any. Error: TxnNotFoundError, if others have removed them.
 //
-// It extends no locks while Commit waits for another transaction. Two commits can wait for each other's locks, and stores detect no deadlocks
-// between prewrites. So the locks of one of them have to expire.
+// It extends no locks while Commit waits for another transaction. The other one may wait for this one, in LockKeys, and stores detect no
+// deadlock that includes a prewrite. So the locks of this one have to expire.
 func (t *Transaction) Heartbeat(ctx context.Context) error {
 	primary := t.primary.Load()
 	if primary == nil || t.blocked.Load() {

@@ -251,6 +251,21 @@ func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 		commit b at 3`)
 }
 
+func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
+	r := newRecorder(t, resolves)
+	younger, prewrites := lockOf(7, "b", mvcc.KindPut), 0
+	r.status = always(txn.Status{Lock: &younger.Lock})
+	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
+		if prewrites++; prewrites <= 3 {
+			r.locks = []*txn.KeyIsLockedError{younger}
+		}
+		return r.prewriteAll(req), nil
+	}
+	err := r.write(percolator.TwoPhase, "a", "b")
+	r.require(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait: transaction 7 is younger, and keeps b locked",
+		"%s", explain.Error(err))
+}
+
 func TestAsyncCommitGoesOnAfterALock(t *testing.T) {
 	r := newRecorder(t, fast)
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
