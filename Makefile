@@ -15,7 +15,7 @@ PURE = ^tinykv/(kv/(command|raftlog|raw|region|replica|sim|store)|scheduler/(bal
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim crash chaos snapshot interop ycsb bench start update soak replay flaky mutants variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim crash chaos snapshot interop ycsb bench start update study soak replay flaky mutants variants proof book pictures proto labs FORCE
 
 help: ## list the verbs
 	@grep -hE '^[a-z%]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{sub(/%/, "1a", $$1); printf "  make %-10s %s\n", $$1, $$2}'
@@ -74,6 +74,10 @@ update: labs ## bring new stages, tests and handouts into a workspace: make upda
 project%: labs FORCE ## grade a stage; make project1: all stages of project 1
 	@$(LABS) test $*
 
+# Some systems have a NAME in the environment.
+study: labs ## compare a cluster without and with each optimization: make study [NAME=pipelining] [FLAGS='--disk 5ms']
+	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
+
 soak: labs ## play a stage's seeded tests with thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
 	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
 
@@ -98,6 +102,7 @@ book: labs ## read the guide and the handouts in a browser: make book [EXPORT=si
 pictures: ## draw the pictures of the guide again
 	cd doc/pictures/draw && $(GO) run .
 	$(GO) test ./scheduler/balance -run '^TestPicture' -update
+	$(GO) test ./labs/study -update
 
 proto: ## generate the Go code of proto/ again
 	$(GO) run ./proto/generate

@@ -96,7 +96,9 @@ var directions = map[string][]string{
 	"scheduler":                     {"scheduler/...", "kv/listener", "kv/security"},
 
 	"labs/...":           {"labs/..."},
-	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
+	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."},                         // what graded tests share
+	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest/...", "kv/...", "scheduler/client"}, // programs that labs builds
+	"labs/study/request": {},
 	"labs/tests/explain": {},
 }
 

@@ -20,7 +20,7 @@
 //
 //	res := sim.Run(17, sim.Options{Bias: sim.BiasSnapshots})    // one run
 //	sim.RunSeeds(t, sim.Scenario{...})                          // a test: many runs; a failure prints how to repeat it
-//	m, err := sim.Measure(sim.Workload{...})                    // fixed delays instead of random ones: latencies and counts
+//	m, err := sim.Measure(sim.Workload{...})                    // chosen delays and faults: latencies and counts
 //
 // # Invariants
 //

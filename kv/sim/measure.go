@@ -1,4 +1,4 @@
-// Measurements: runs in which every delay is fixed and every fault is given. The invariants of each step are checked as in any run.
+// Measurements: runs in which the caller chooses the delays and the faults. The invariants of each step are checked as in any run.
 
 package sim
 
@@ -177,7 +177,7 @@ func (m *meter) charge(e store.Effect) (d time.Duration) {
 	switch e := e.(type) {
 	case store.WriteLog:
 		if e.Durability == engine.Synced {
-			d = m.Sync
+			d = m.Sync - m.Jitter + time.Duration(m.c.rnd.Int64N(int64(2*m.Jitter)+1))
 		}
 	case store.WriteData:
 		d = m.Apply

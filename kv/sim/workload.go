@@ -39,6 +39,7 @@ type Workload struct {
 type Costs struct {
 	RoundTrip time.Duration // between any two of the clients, the stores and the scheduler; at least 2 ns
 	Sync      time.Duration // a write to the raft log with a sync
+	Jitter    time.Duration // each sync takes up to this much more or less
 	Apply     time.Duration // a batch that is written to the data
 	Frame     time.Duration // sending a frame
 	Message   time.Duration // in addition, for each of its messages

@@ -111,7 +111,7 @@ func (l language) directory() string {
 	return l.Code + "/"
 }
 
-// chapters lists the pages in reading order: the tree's README, the guide as its first page links to it, and the handouts in
+// chapters lists the pages in reading order: the tree's README, the guide, the optimizations, and the handouts in
 // the order of the course.
 func (b *builder) chapters() ([]chapter, error) {
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
@@ -120,20 +120,14 @@ func (b *builder) chapters() ([]chapter, error) {
 			list = append(list, chapter{Source: source, URL: pageURL(source), Part: part})
 		}
 	}
-	guide, err := fs.Glob(b.tree, "doc/*.md")
-	if err != nil {
-		return nil, err
+	if !b.has("doc/README.md") {
+		return nil, errors.New("the guide has no first page, doc/README.md")
 	}
-	first, err := fs.ReadFile(b.tree, "doc/README.md")
-	if err != nil {
-		return nil, fmt.Errorf("the guide has no first page: %w", err)
+	for _, source := range b.pagesIn("doc") {
+		add("guide", source)
 	}
-	add("guide", "doc/README.md")
-	slices.SortStableFunc(guide, func(x, y string) int { return cmp.Compare(linkPosition(first, x), linkPosition(first, y)) })
-	for _, source := range guide {
-		if strings.Count(path.Base(source), ".") == 1 { // translations have two
-			add("guide", source)
-		}
+	for _, source := range b.pagesIn(optimizationsDir) {
+		add("optimizations", source)
 	}
 	add("course", "labs/handouts/README.md")
 	for _, s := range course.Stages() {
@@ -147,6 +141,18 @@ func (b *builder) chapters() ([]chapter, error) {
 		list[i].Title = title(text)
 	}
 	return list, nil
+}
+
+const optimizationsDir = "doc/optimizations"
+
+// pagesIn lists the README of a directory, and then its other pages in the order in which the README links to them.
+func (b *builder) pagesIn(dir string) []string {
+	readme := dir + "/README.md"
+	first, _ := fs.ReadFile(b.tree, readme)                                                                   // chapters reads it again, and reports the error
+	pages, _ := fs.Glob(b.tree, dir+"/*.md")                                                                  // the pattern is valid
+	pages = slices.DeleteFunc(pages, func(p string) bool { return p == readme || strings.Count(p, ".") > 1 }) // translations have two dots
+	slices.SortStableFunc(pages, func(x, y string) int { return cmp.Compare(linkPosition(first, x), linkPosition(first, y)) })
+	return slices.Insert(pages, 0, readme)
 }
 
 // linkPosition returns where a page links to another one of its directory, or a position after all links.
@@ -262,7 +268,7 @@ func (b *builder) addPage(url string, v *view) error {
 
 // menu returns the list of all pages, with the current one marked.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
-	headings := map[string]string{"guide": l.Guide, "course": l.Course}
+	headings := map[string]string{"guide": l.Guide, "optimizations": l.Optimizations, "course": l.Course}
 	var parts []menuPart
 	for _, c := range chapters {
 		if heading := headings[c.Part]; len(parts) == 0 || parts[len(parts)-1].Heading != heading {

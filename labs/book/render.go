@@ -85,7 +85,7 @@ func (b *builder) target(link string, c chapter, l language) string {
 
 // isPage reports whether a file is a page of the book, and not only a file that a page links to.
 func isPage(source string) bool {
-	return source == "README.md" || path.Ext(source) == ".md" && (path.Dir(source) == "doc" || path.Dir(source) == "labs/handouts")
+	return source == "README.md" || path.Ext(source) == ".md" && slices.Contains([]string{"doc", optimizationsDir, "labs/handouts"}, path.Dir(source))
 }
 
 // sections returns what the search finds on a page: each heading with the text below it.

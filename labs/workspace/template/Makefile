@@ -12,7 +12,7 @@ export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play unit debug test status read book watch soak replay hint solution catchup update labs FORCE
+.PHONY: help play unit debug test status read book watch study soak replay hint solution catchup update labs FORCE
 
 help: ## list the commands
 	@grep -hE '^[a-z%]+:.*## ' $(firstword $(MAKEFILE_LIST)) | sed -E 's/:[^#]*## /\t/' | \
@@ -35,6 +35,10 @@ book: labs ## read the guide and the handouts in a browser
 
 watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}}
 	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE)
+
+# Some systems have a NAME in the environment.
+study: labs ## compare a cluster without and with each optimization: make study [NAME=pipelining] [FLAGS='--disk 5ms']
+	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
 
 soak: labs ## run thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
 	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))

@@ -1,0 +1,83 @@
+// labs study: builds and runs one of the programs in labs/study.
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"tinykv/labs/overlay"
+	"tinykv/labs/study/request"
+	"tinykv/labs/workspace"
+)
+
+func init() { register(studyCommand()) }
+
+func studyCommand() *cobra.Command {
+	var r request.Request
+	command := &cobra.Command{
+		Use:   "study [NAME...]",
+		Short: "Compare a cluster without and with each optimization",
+		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, compare all optimizations.
+doc/optimizations has a page for each.
+
+The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a network, a disk and a number of
+clients that suit it; the flags replace them. In a workspace the cluster runs the stages that you have completed.`,
+		Example: "  labs study\n  labs study pipelining --network 40ms --disk 100us\n  labs study leases --clients 1 --svg leases.svg",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			r.Names = names
+			if err := r.Check(cmd.Flags().Changed); err != nil {
+				return err
+			}
+			program, err := buildProgram(cmd, "./labs/study/virtual", "study")
+			if err != nil {
+				return err
+			}
+			run := exec.CommandContext(cmd.Context(), program, r.Encode())
+			run.Stdout, run.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			run.Cancel, run.WaitDelay = func() error { return run.Process.Signal(os.Interrupt) }, 10*time.Second
+			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
+				return errSilent
+			}
+			return err
+		},
+	}
+	flags := command.Flags()
+	flags.DurationVar(&r.Network, "network", 0, "time of a round trip: 200us in a rack, 1ms between zones, 10ms between cities")
+	flags.DurationVar(&r.Disk, "disk", 0, "time of a sync: 100us on a local SSD, 1ms in a cloud, 10ms on a hard disk")
+	flags.IntVar(&r.Clients, "clients", 0, "number of concurrent clients, except in experiments about faults and idle regions")
+	flags.BoolVar(&r.JSON, "json", false, "print JSON")
+	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
+	flags.StringVar(&r.SVG, "svg", "", "also write a chart to this `file`")
+	return command
+}
+
+// buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not completed come from the reference.
+func buildProgram(cmd *cobra.Command, pkg, name string) (string, error) {
+	here, err := workspace.Find(".")
+	if err != nil {
+		return "", err
+	}
+	changes, err := here.Overlay("")
+	if err != nil {
+		return "", err
+	}
+	mounted, err := overlay.Mount(here.Root, changes)
+	if err != nil {
+		return "", err
+	}
+	defer mounted.Close()
+	program := filepath.Join(here.Root, "bin", name)
+	build := exec.CommandContext(cmd.Context(), "go", "build", "-trimpath", "-buildvcs=false", mounted.Flag(), "-o", program, pkg)
+	build.Dir, build.Stderr = here.Root, cmd.ErrOrStderr()
+	if err := build.Run(); err != nil {
+		return "", fmt.Errorf("build %s: %w", pkg, err)
+	}
+	return program, nil
+}

@@ -1,0 +1,106 @@
+// Comparisons, and how one is made in virtual time.
+
+package study
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/sim"
+	"tinykv/kv/transport"
+	"tinykv/labs/study/request"
+)
+
+// Metric is the name of a figure, with its unit.
+type Metric string
+
+// The metrics. Those per operation are totals of all stores. Less is better, except for Throughput.
+const (
+	Throughput   Metric = "ops/s"
+	P50          Metric = "p50 ms"
+	P99          Metric = "p99 ms"
+	LongestPause Metric = "longest pause ms" // between two successful operations
+	Messages     Metric = "messages/op"      // between stores
+	Frames       Metric = "frames/op"        // that carry these messages
+	Bytes        Metric = "bytes/op"         // of these frames
+	Syncs        Metric = "syncs/op"         // of the raft log
+	Entries      Metric = "entries sent/op"  // each log entry is sent to two followers
+	DataWrites   Metric = "data batches/op"
+)
+
+// Comparison is the result of an experiment.
+type Comparison struct {
+	Name     string `json:"name"`
+	Setting  string `json:"setting"`
+	Estimate bool   `json:"estimate"` // TinyKV lacks the optimization, and On comes from a model of it
+	Rows     []Row  `json:"rows"`
+}
+
+// Row is a figure without and with the optimization.
+type Row struct {
+	Metric Metric  `json:"metric"`
+	Off    float64 `json:"off"`
+	On     float64 `json:"on"`
+}
+
+// Workloads returns the workloads without and with the optimization.
+func (e *Experiment) Workloads(s request.Setting) (off, on sim.Workload) {
+	w := e.Workload
+	w.RoundTrip, w.Sync = cmp.Or(s.Network, w.RoundTrip), cmp.Or(s.Disk, w.Sync)
+	w.Think = cmp.Or(w.Think, w.RoundTrip) // otherwise all clients would call at the same instant, again and again
+	w.FrameBytes = transport.FrameBytes
+	if w.Duration == 0 { // the others are about faults and idle regions, not about load
+		w.Clients = cmp.Or(s.Clients, w.Clients)
+		w.Operations = max(100, 16*w.Clients)
+	}
+	off, on = w, w
+	if e.Estimate != nil {
+		e.Estimate(&on)
+	} else {
+		e.Off(&off)
+	}
+	off.Jitter, on.Jitter = off.Sync/2, on.Sync/2 // with equal syncs the loops run in lockstep, and microseconds decide the result
+	return off, on
+}
+
+// Simulate runs the experiment in virtual time.
+func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
+	off, on := e.Workloads(s)
+	var figures [2]map[Metric]float64
+	for i, w := range []sim.Workload{off, on} {
+		m, err := sim.Measure(w)
+		if err != nil {
+			return Comparison{}, err
+		}
+		figures[i] = Timings(m.Latencies, m.Elapsed)
+		figures[i][LongestPause] = millis(m.LongestPause)
+		for metric, total := range map[Metric]int{Messages: m.Messages, Frames: m.Frames, Bytes: m.Bytes, Syncs: m.LogSyncs,
+			Entries: m.Entries, DataWrites: m.DataWrites} {
+			figures[i][metric] = float64(total) / float64(len(m.Latencies))
+		}
+	}
+	c := Comparison{Name: e.Name, Estimate: e.Estimate != nil,
+		Setting: fmt.Sprintf("%s; clients %d, network %v, disk %v", e.What, off.Clients, off.RoundTrip, off.Sync)}
+	c.Add(figures, Throughput, P50, P99, Messages, Bytes, Syncs, Entries)
+	c.Add(figures, slices.Concat(e.Better, e.Worse)...)
+	return c, nil
+}
+
+// Add adds a row for each metric that has none. The figures are those without the optimization, then those with it.
+func (c *Comparison) Add(figures [2]map[Metric]float64, metrics ...Metric) {
+	for _, m := range metrics {
+		if !slices.ContainsFunc(c.Rows, func(r Row) bool { return r.Metric == m }) {
+			c.Rows = append(c.Rows, Row{m, figures[0][m], figures[1][m]})
+		}
+	}
+}
+
+// Timings returns Throughput, P50 and P99. The latencies must be ascending, and there must be at least one.
+func Timings(latencies []time.Duration, elapsed time.Duration) map[Metric]float64 {
+	n := len(latencies)
+	return map[Metric]float64{Throughput: float64(n) / elapsed.Seconds(), P50: millis(latencies[n/2]), P99: millis(latencies[(n-1)*99/100])}
+}
+
+func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -1,0 +1,196 @@
+// The experiments: a workload, a switch, and a prediction.
+
+package study
+
+import (
+	"time"
+
+	"tinykv/kv/client/percolator"
+	"tinykv/kv/sim"
+	"tinykv/raft"
+)
+
+// Experiment compares a workload without and with an optimization. Its page is doc/optimizations/NAME.md.
+type Experiment struct {
+	Name string
+	What string // the clients do, and what happens meanwhile
+
+	Workload sim.Workload        // as TinyKV runs it
+	Off      func(*sim.Workload) // turns the optimization off
+
+	// Estimate is set instead of Off if TinyKV lacks the optimization. It moves a cost out of the loop and into the two round
+	// trips of a put: each put still pays it once, but no put waits for that of another.
+	Estimate func(*sim.Workload)
+
+	Better, Worse []Metric // with the optimization
+}
+
+// Round trips of typical networks.
+const (
+	rack   = 200 * time.Microsecond
+	zones  = time.Millisecond
+	cities = 10 * time.Millisecond
+)
+
+// workload returns operations in one region of stores that are configured like those of kv serve.
+func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ...func(*sim.Workload)) sim.Workload {
+	w := sim.Workload{
+		Costs: sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond, Apply: 20 * time.Microsecond, Frame: 10 * time.Microsecond,
+			Message: 2 * time.Microsecond},
+		Operation: op, Clients: clients, Regions: 1,
+		Raft: raft.Config{HeartbeatTicks: 2, ReadMode: raft.ReadLease},
+	}
+	for _, change := range changes {
+		change(&w)
+	}
+	return w
+}
+
+func regions(n int) func(*sim.Workload) { return func(w *sim.Workload) { w.Regions = n } }
+
+func commit(mode percolator.Mode) func(*sim.Workload) {
+	return func(w *sim.Workload) { w.Commit = mode }
+}
+
+func oneEventPerTurn(w *sim.Workload) { w.OneEventPerTurn = true }
+
+func readIndex(w *sim.Workload) { w.Raft.ReadMode = raft.ReadQuorum }
+
+// quiet makes clients call rarely, for two seconds, in one of 50 regions.
+func quiet(w *sim.Workload) { w.Regions, w.Think, w.Duration = 50, 200*time.Millisecond, 2*time.Second }
+
+// faults makes a workload last six seconds, with these faults. Store 1 leads at first.
+func faults(list ...sim.Decision) func(*sim.Workload) {
+	return func(w *sim.Workload) { w.Faults, w.Think, w.Duration = list, 20*time.Millisecond, 6*time.Second }
+}
+
+// cut cuts one direction of a link after half a second.
+func cut(from, to uint64) sim.Decision {
+	return sim.Decision{At: 500 * time.Millisecond, Verb: sim.VerbCut, Store: from, To: to}
+}
+
+var (
+	heal          = sim.Decision{At: 4500 * time.Millisecond, Verb: sim.VerbHeal}
+	transfer      = sim.Decision{At: 4 * time.Second, Verb: sim.VerbTransferLeader, Region: 1, Store: 1, To: 2}
+	stopLeader    = sim.Decision{At: 4500 * time.Millisecond, Verb: sim.VerbStop, Store: 1}
+	restartLeader = sim.Decision{At: 5 * time.Second, Verb: sim.VerbStart, Store: 1}
+)
+
+// Experiments are in the order of the guide.
+var Experiments = []Experiment{
+	{
+		Name: "batched-proposals", What: "puts",
+		Workload: workload(sim.OpPut, 64, zones),
+		Off:      oneEventPerTurn,
+		Better:   []Metric{Throughput, P50, Syncs},
+	},
+	{
+		Name: "coalesced-appends", What: "puts",
+		Workload: workload(sim.OpPut, 64, zones),
+		Off:      func(w *sim.Workload) { w.Raft.EagerAppend = true },
+		Better:   []Metric{Messages, Bytes},
+	},
+	{
+		Name: "pipelining", What: "puts",
+		Workload: workload(sim.OpPut, 64, cities),
+		Off:      func(w *sim.Workload) { w.Raft.MaxInflightMessages = 1 },
+		Better:   []Metric{P50, P99}, Worse: []Metric{Messages, Syncs},
+	},
+	{
+		Name: "parallel-append", What: "puts",
+		Workload: workload(sim.OpPut, 1, zones),
+		Off:      func(w *sim.Workload) { w.Raft.SequentialAppend = true },
+		Better:   []Metric{Throughput, P50},
+	},
+	{
+		// With one client in each region there is nothing to batch within a region.
+		Name: "group-commit", What: "puts in 24 regions",
+		Workload: workload(sim.OpPut, 24, zones, regions(24)),
+		Off:      oneEventPerTurn,
+		Better:   []Metric{Throughput, P50, Syncs},
+	},
+	{
+		Name: "lazy-commit", What: "puts",
+		Workload: workload(sim.OpPut, 1, zones),
+		Off:      func(w *sim.Workload) { w.Raft.EagerCommit = true },
+		Better:   []Metric{Messages, Bytes},
+	},
+	{
+		Name: "batched-apply", What: "puts",
+		Workload: workload(sim.OpPut, 64, zones),
+		Off:      func(w *sim.Workload) { w.Raft.MaxApplyBytes = 1 },
+		Better:   []Metric{Throughput, DataWrites},
+	},
+	{
+		Name: "async-apply", What: "puts, and an engine that takes 1ms for a batch",
+		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) { w.Apply, w.Sync = time.Millisecond, 100*time.Microsecond }),
+		Estimate: func(w *sim.Workload) { w.Apply, w.RoundTrip = 0, w.RoundTrip+w.Apply/2 },
+		Better:   []Metric{Throughput, P50},
+	},
+	{
+		Name: "async-log-writes", What: "puts",
+		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) { w.Sync = 5 * time.Millisecond }),
+		Estimate: func(w *sim.Workload) { w.Sync, w.RoundTrip = 0, w.RoundTrip+w.Sync/2 },
+		Better:   []Metric{Throughput, P50}, Worse: []Metric{Messages, Syncs},
+	},
+	{
+		Name: "batched-read-index", What: "gets without leases",
+		Workload: workload(sim.OpGet, 64, rack, readIndex),
+		Off:      oneEventPerTurn,
+		Better:   []Metric{Throughput, P50, Messages},
+	},
+	{
+		Name: "leases", What: "gets",
+		Workload: workload(sim.OpGet, 64, zones),
+		Off:      readIndex,
+		Better:   []Metric{Throughput, P50, Messages},
+	},
+	{
+		Name: "pre-vote", What: "puts, while a follower is cut off for 4s and returns",
+		Workload: workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
+		Off:      func(w *sim.Workload) { w.Raft.DisablePreVote = true },
+		Better:   []Metric{LongestPause},
+	},
+	{
+		Name: "check-quorum", What: "puts, while the leader receives nothing from its followers for 4s",
+		Workload: workload(sim.OpPut, 1, zones, readIndex, faults(cut(2, 1), cut(3, 1), heal)),
+		Off:      func(w *sim.Workload) { w.Raft.DisableCheckQuorum = true },
+		Better:   []Metric{LongestPause},
+	},
+	{
+		Name: "rejection-hints", What: "puts, while a new leader needs a follower that has missed 4s",
+		Workload: workload(sim.OpPut, 1, cities, faults(cut(1, 3), cut(2, 3), transfer, heal, stopLeader)),
+		Off:      func(w *sim.Workload) { w.Raft.LinearBacktrack = true },
+		Better:   []Metric{LongestPause, Messages},
+	},
+	{
+		Name: "leadership-transfer", What: "puts, while the leader's store restarts",
+		Workload: workload(sim.OpPut, 1, zones, faults(transfer, stopLeader, restartLeader)),
+		Off:      faults(stopLeader, restartLeader),
+		Better:   []Metric{LongestPause},
+	},
+	{
+		Name: "hibernation", What: "ten puts a second, and 50 regions",
+		Workload: workload(sim.OpPut, 1, zones, quiet, func(w *sim.Workload) { w.HibernateTicks = 30 }),
+		Off:      func(w *sim.Workload) { w.HibernateTicks = 0 },
+		Better:   []Metric{Messages, Bytes},
+	},
+	{
+		Name: "coalesced-heartbeats", What: "ten puts a second, and 50 regions that stay awake",
+		Workload: workload(sim.OpPut, 1, zones, quiet),
+		Off:      func(w *sim.Workload) { w.OneMessagePerFrame = true },
+		Better:   []Metric{Frames},
+	},
+	{
+		Name: "async-commit", What: "transactions that write two keys in two regions",
+		Workload: workload(sim.OpTransaction, 1, zones, regions(2), commit(percolator.AsyncCommit)),
+		Off:      commit(percolator.TwoPhase),
+		Better:   []Metric{Throughput, P50},
+	},
+	{
+		Name: "one-phase-commit", What: "transactions that write one key",
+		Workload: workload(sim.OpTransaction, 1, zones, commit(percolator.OnePhase)),
+		Off:      commit(percolator.TwoPhase),
+		Better:   []Metric{P50, Messages, Syncs, Entries},
+	},
+}

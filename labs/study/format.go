@@ -1,0 +1,109 @@
+// Comparisons as tables, JSON, CSV and SVG.
+
+package study
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"html"
+	"io"
+	"strconv"
+	"strings"
+)
+
+// columns returns the names of the two sides.
+func (c *Comparison) columns() (off, on string) {
+	if c.Estimate {
+		return "today", "estimate"
+	}
+	return "off", "on"
+}
+
+// cells returns the comparison as a table, with its headings in the first row.
+func (c *Comparison) cells() [][]string {
+	off, on := c.columns()
+	cells := [][]string{{"", off, on, "factor"}}
+	for _, r := range c.Rows {
+		factor := "-"
+		if r.Off > 0 {
+			factor = number(r.On / r.Off)
+		}
+		cells = append(cells, []string{string(r.Metric), number(r.Off), number(r.On), factor})
+	}
+	return cells
+}
+
+// number formats a figure with about three digits.
+func number(x float64) string {
+	switch {
+	case x == 0 || x >= 100:
+		return fmt.Sprintf("%.0f", x)
+	case x >= 10:
+		return fmt.Sprintf("%.1f", x)
+	}
+	return fmt.Sprintf("%.2f", x)
+}
+
+// text returns the table for a terminal.
+func (c *Comparison) text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s: %s\n", c.Name, c.Setting)
+	for _, row := range c.cells() {
+		fmt.Fprintf(&b, "  %-18s %9s %9s %9s\n", row[0], row[1], row[2], row[3])
+	}
+	return b.String()
+}
+
+func writeJSON(w io.Writer, list []Comparison) error {
+	out := json.NewEncoder(w)
+	out.SetIndent("", "  ")
+	return out.Encode(list)
+}
+
+func writeCSV(w io.Writer, list []Comparison) error {
+	records := [][]string{{"name", "setting", "estimate", "metric", "off", "on"}}
+	for _, c := range list {
+		for _, r := range c.Rows {
+			records = append(records, []string{c.Name, c.Setting, strconv.FormatBool(c.Estimate), string(r.Metric), fmt.Sprint(r.Off), fmt.Sprint(r.On)})
+		}
+	}
+	return csv.NewWriter(w).WriteAll(records)
+}
+
+// The layout of a chart, in pixels.
+const (
+	chartWidth = 440
+	barsLeft   = 130
+	longestBar = 200
+	barHeight  = 16
+)
+
+// chart returns an SVG picture with two bars for each row. Each pair starts at zero and has its own scale.
+func chart(list ...Comparison) string {
+	var b strings.Builder
+	y := 0
+	for _, c := range list {
+		fmt.Fprintf(&b, `<text x="12" y="%d" font-weight="bold">%s</text>`+"\n", y+22, html.EscapeString(c.Name))
+		y += 34
+		off, on := c.columns()
+		for _, r := range c.Rows {
+			fmt.Fprintf(&b, `<text x="12" y="%d">%s</text>`+"\n", y+barHeight+4, html.EscapeString(string(r.Metric)))
+			bar := func(value float64, side, colour string) {
+				width := 1
+				if value > 0 {
+					width = max(1, int(value/max(r.Off, r.On)*longestBar))
+				}
+				fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" fill="%s"/><text x="%d" y="%d">%s %s</text>`+"\n",
+					barsLeft, y, width, barHeight-2, colour, barsLeft+width+6, y+barHeight-4, number(value), side)
+				y += barHeight
+			}
+			bar(r.Off, off, "#9aa4b1")
+			bar(r.On, on, "#1f6fd0")
+			y += 10
+		}
+	}
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" `+
+		`font-family="sans-serif" font-size="12" fill="#1c2330">`+"\n"+`<rect width="%[1]d" height="%[2]d" rx="6" fill="#fff"/>`+"\n%s</svg>\n",
+		chartWidth, y, b.String())
+}

@@ -1,0 +1,62 @@
+// Package request holds the options of "labs study". The command passes them to the program that it builds. The package imports nothing of
+// the product, so both can use it.
+package request
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Request says which experiments run, and in which form the results are wanted.
+type Request struct {
+	Names []string // none: all
+	Setting
+
+	JSON, CSV bool   // instead of tables
+	SVG       string // a file for the chart
+}
+
+// Setting replaces parts of an experiment's workload. Zero fields replace nothing.
+type Setting struct {
+	Network time.Duration // a round trip
+	Disk    time.Duration // a sync
+	Clients int
+}
+
+// Limits of a setting. Longer delays would need a longer election timeout.
+const (
+	maxNetwork = 200 * time.Millisecond
+	maxDisk    = 20 * time.Millisecond
+	maxClients = 1024
+)
+
+// Check returns an error that says which flag to change. given reports whether the user has set a flag.
+func (r *Request) Check(given func(flag string) bool) error {
+	switch {
+	case given("network") && (r.Network < time.Microsecond || r.Network > maxNetwork):
+		return fmt.Errorf("--network %v: use 1us to %v", r.Network, maxNetwork)
+	case given("disk") && (r.Disk < time.Microsecond || r.Disk > maxDisk):
+		return fmt.Errorf("--disk %v: use 1us to %v", r.Disk, maxDisk)
+	case given("clients") && (r.Clients < 1 || r.Clients > maxClients):
+		return fmt.Errorf("--clients %d: use 1 to %d", r.Clients, maxClients)
+	case r.JSON && r.CSV:
+		return errors.New("use either --json or --csv")
+	}
+	return nil
+}
+
+// Encode returns the request as one argument of a program.
+func (r *Request) Encode() string {
+	text, _ := json.Marshal(r) // all fields can be encoded
+	return string(text)
+}
+
+// Decode returns the request in the arguments of a program.
+func Decode(args []string) (r Request, err error) {
+	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &r) != nil {
+		return r, errors.New("run this program with: go run ./labs study")
+	}
+	return r, nil
+}

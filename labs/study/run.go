@@ -1,0 +1,93 @@
+// What the two programs share: choosing experiments, and printing results.
+
+package study
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"tinykv/labs/study/request"
+)
+
+// Mode is a way to run experiments.
+type Mode struct {
+	Experiments []Experiment
+	Compare     func(context.Context, *Experiment, *request.Request) (Comparison, error)
+}
+
+// Virtual runs experiments in virtual time.
+var Virtual = Mode{Experiments, func(_ context.Context, e *Experiment, r *request.Request) (Comparison, error) {
+	return e.Simulate(r.Setting)
+}}
+
+// Main serves the request in the program's arguments. After an error it ends the program.
+func (m Mode) Main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	r, err := request.Decode(os.Args[1:])
+	if err == nil {
+		err = m.run(ctx, os.Stdout, &r)
+	}
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "labs study:", err)
+		os.Exit(1)
+	}
+}
+
+// run runs the requested experiments. One that fails doesn't prevent the others.
+func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
+	chosen, err := m.choose(r.Names)
+	if err != nil {
+		return err
+	}
+	var results []Comparison
+	var errs []error
+	for i := range chosen {
+		c, err := m.Compare(ctx, &chosen[i], r)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", chosen[i].Name, err))
+			continue
+		}
+		if results = append(results, c); !r.JSON && !r.CSV {
+			fmt.Fprintln(w, c.text())
+		}
+	}
+	if r.JSON {
+		errs = append(errs, writeJSON(w, results))
+	}
+	if r.CSV {
+		errs = append(errs, writeCSV(w, results))
+	}
+	if r.SVG != "" {
+		errs = append(errs, os.WriteFile(r.SVG, []byte(chart(results...)), 0o644))
+	}
+	return errors.Join(errs...)
+}
+
+// choose returns the experiments with these names, or all if there are no names.
+func (m Mode) choose(names []string) (chosen []Experiment, err error) {
+	if len(names) == 0 {
+		return m.Experiments, nil
+	}
+	var known []string
+	for i := range m.Experiments {
+		known = append(known, m.Experiments[i].Name)
+	}
+	for _, name := range names {
+		i := slices.Index(known, name)
+		if i < 0 {
+			return nil, fmt.Errorf("there is no experiment %q in this mode: use one of\n  %s", name, strings.Join(known, "\n  "))
+		}
+		chosen = append(chosen, m.Experiments[i])
+	}
+	return chosen, nil
+}

@@ -1,0 +1,68 @@
+package study
+
+import (
+	"encoding/csv"
+	"encoding/json"
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/study/request"
+)
+
+// studyLeases returns the output for one client and a round trip of 40 ms.
+func studyLeases(t *testing.T, r request.Request) string {
+	r.Names, r.Setting = []string{"leases"}, request.Setting{Network: 40 * time.Millisecond, Disk: 3 * time.Millisecond, Clients: 1}
+	r, err := request.Decode([]string{r.Encode()})
+	require.NoError(t, err)
+	var out strings.Builder
+	require.NoError(t, Virtual.run(t.Context(), &out, &r))
+	return out.String()
+}
+
+func TestTableFollowsTheSetting(t *testing.T) {
+	out := studyLeases(t, request.Request{})
+	assert.Contains(t, out, "leases: gets; clients 1, network 40ms, disk 3ms\n")
+	assert.Regexp(t, `p50 ms +80.0 +40.0 +0.50\n`, out)
+}
+
+func TestJSONHasTheFigures(t *testing.T) {
+	var list []Comparison
+	require.NoError(t, json.Unmarshal([]byte(studyLeases(t, request.Request{JSON: true})), &list))
+	assert.Equal(t, Row{P50, 80.036, 40}, list[0].Rows[1])
+}
+
+func TestCSVHasTheFigures(t *testing.T) {
+	records, err := csv.NewReader(strings.NewReader(studyLeases(t, request.Request{CSV: true}))).ReadAll()
+	require.NoError(t, err)
+	assert.Equal(t, []string{"p50 ms", "80.036", "40"}, records[2][3:])
+}
+
+func TestChartHasTheFigures(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "chart.svg")
+	studyLeases(t, request.Request{SVG: file})
+	content, err := os.ReadFile(file)
+	require.NoError(t, err)
+	var svg struct {
+		Texts []string `xml:"text"`
+	}
+	require.NoError(t, xml.Unmarshal(content, &svg))
+	assert.Subset(t, svg.Texts, []string{"80.0 off", "40.0 on"})
+}
+
+func TestUnknownNameListsTheExperiments(t *testing.T) {
+	_, err := Virtual.choose([]string{"pipeline"})
+	assert.ErrorContains(t, err, "\n  pipelining\n")
+}
+
+func TestZeroSettingIsRefused(t *testing.T) {
+	for _, flag := range []string{"network", "disk", "clients"} {
+		assert.ErrorContains(t, new(request.Request).Check(func(given string) bool { return given == flag }), "--"+flag)
+	}
+}
