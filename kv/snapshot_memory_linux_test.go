@@ -57,7 +57,7 @@ func TestSnapshotMemory(t *testing.T) {
 	require.Eventually(t, func() bool {
 		status, err := c.Status(t.Context(), receiver)
 		return err == nil && len(status.Regions) == 1 && !status.Regions[0].Installing && status.Regions[0].Applied > 0
-	}, 10*stepLimit, 10*time.Millisecond)
+	}, 3*stepLimit, 10*time.Millisecond)
 	t.Logf("a snapshot of %d MiB took %v", *snapshotMiB, time.Since(begun).Round(time.Millisecond))
 	for id, rss := range before {
 		peak := memory(t, pid(t, c, id), "VmHWM")

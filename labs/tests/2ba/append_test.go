@@ -4,7 +4,7 @@ package stage2ba_test
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -114,8 +114,9 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 			continue
 		}
 		l.Check(p != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
-		for _, part := range []string{"region 1", fmt.Sprint(first), "8", "9"} {
-			l.Check(strings.Contains(fmt.Sprint(p), part), fmt.Sprintf("the panic's message contains %q", part), "%v", p)
+		for _, part := range []string{"1", fmt.Sprint(first), "8", "9"} {
+			l.Check(regexp.MustCompile(`(^|\D)`+part+`(\D|$)`).MatchString(fmt.Sprint(p)),
+				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first), "%v", p)
 		}
 	}
 }
