@@ -21,6 +21,9 @@ import (
 // maxMessageBytes bounds a response. It is above the limit of the stores.
 const maxMessageBytes = 256 << 20
 
+// windowBytes is how much a store may send before the client has read it.
+const windowBytes = 4 << 20
+
 // connections implements transport.
 type connections struct {
 	opts Options
@@ -48,6 +51,8 @@ func newConnections(opts Options) *connections {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
+		// Without fixed windows, gRPC answers responses with pings to measure the bandwidth.
+		grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(windowBytes),
 		// Find a store quickly after its restart.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: grpcbackoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
@@ -64,7 +69,8 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	if err != nil {
 		return nil, err
 	}
-	conn := s.conns[s.next.Add(1)%uint64(len(s.conns))]
+	// Consecutive requests use the same connection, so that they can share a frame or a packet.
+	conn := s.conns[s.next.Add(1)/maxFrameRequests%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)
 	}
