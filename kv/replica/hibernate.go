@@ -67,6 +67,9 @@ func (r *Replica) CanHibernate() bool {
 			return false
 		}
 	}
+	if len(r.followers.down)+len(r.followers.pending) > 0 { // only ticks correct them
+		return false
+	}
 	return status.Transferee == raft.None && !(r.logTooLong() && r.compactionIndex() > 0) // the next tick compacts it
 }
 

@@ -48,6 +48,7 @@ type Replica struct {
 	install   installation
 	removed   *removal // nil unless the peer knows that it was removed
 	silence   silence
+	followers followers
 	idle      idleness
 	split     raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
 	merge     merging
@@ -165,6 +166,7 @@ func (r *Replica) Tick(at time.Duration) {
 	r.tickCompaction()
 	r.tickRemoval()
 	r.tickSilence()
+	r.tickFollowers()
 	r.tickIdleness()
 }
 

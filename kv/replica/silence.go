@@ -38,6 +38,7 @@ func (r *Replica) tickSilence() {
 
 // heard records a message that raft has accepted.
 func (r *Replica) heard(m *Message) {
+	r.followers.heard(m.From.ID)
 	if m.Raft.Type == raft.MsgApp || m.Raft.Type == raft.MsgHeartbeat {
 		r.silence.ticks, r.silence.timeout = 0, false
 	}

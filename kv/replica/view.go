@@ -2,7 +2,10 @@
 
 package replica
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // publish adds the present view ([Replica.view]) to Work.Views if it differs from r.published (sameView). In either case r.next
 // is the present view afterwards. Only Done changes r.published.
@@ -38,6 +41,7 @@ func (r *Replica) view() View {
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
 		Silent: r.silent(), Learners: r.conf.Learners,
+		Down: r.followers.down, Pending: r.followers.pending,
 	}
 }
 
@@ -64,5 +68,5 @@ func sameView(a, b *View) bool {
 	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term &&
 		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
-		a.Silent == b.Silent
+		a.Silent == b.Silent && slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)
 }

@@ -78,6 +78,8 @@ type View struct {
 
 	// Learners are the ids of the region's peers without a vote.
 	Learners []uint64
+	// Down and Pending are the ids of the peers that don't respond to this leader, and of those that need a snapshot.
+	Down, Pending []uint64
 
 	// LeaseUntil is the time, on the clock of Handle, until which no other peer can lead; 0 if there is no lease.
 	LeaseUntil time.Duration

@@ -1,0 +1,27 @@
+package raftstore
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
+	runCluster(t, func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 8, 16 }, func(c *cluster) {
+		n := c.leader(1, 2, 3)
+		away, _ := n.view().Region.PeerOn(c.others(n.view().Peer.StoreID)[0])
+		c.cut(away.StoreID)
+		for i := range 50 {
+			require.NoError(c, n.write(fmt.Sprint(i), "v"))
+		}
+		await := func(ids ...uint64) {
+			c.Helper()
+			require.Eventually(c, func() bool { return slices.Equal(ids, n.view().Down) && slices.Equal(ids, n.view().Pending) }, 2*stepLimit, tick)
+		}
+		await(away.ID)
+		c.heal(away.StoreID)
+		await()
+	})
+}
