@@ -113,6 +113,8 @@ func newCommand() *cobra.Command {
 		"such as zone,host: replicas are kept apart")
 	flags.DurationVar(&o.Balance.DownAfter, "max-store-down-time", 30*time.Minute, "how long a store may be silent before its "+
 		"replicas are replaced")
+	flags.Uint64Var(&o.Balance.MaxMergeMiB, "max-merge-region-size", 20, "neighbours that both have fewer `MiB` merge; 0: none do")
+	flags.DurationVar(&o.Balance.SplitMergeInterval, "split-merge-interval", time.Hour, "how long after its split a region does not merge")
 	flags.Uint64Var(&o.recoverCluster, "recover-cluster", 0,
 		"`ID` of a cluster whose scheduler has lost its data; this one continues it")
 	flags.TimeVar(&o.recoverAfter, "recover-after", time.Time{}, []string{time.RFC3339},
@@ -148,6 +150,9 @@ const minStoreDownTime = 20 * time.Second
 func checkBalance(o balance.Options) error {
 	if o.Replicas < 1 || o.Replicas%2 == 0 {
 		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures", o.Replicas)
+	}
+	if o.SplitMergeInterval <= 0 {
+		return fmt.Errorf("--split-merge-interval %v: use a time such as 1h", o.SplitMergeInterval)
 	}
 	if o.DownAfter < minStoreDownTime {
 		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)

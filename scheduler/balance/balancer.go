@@ -27,6 +27,9 @@ type Options struct {
 	LocationLabels []string      // keys of the labels that locate a store, from the largest failure domain to the smallest (location-labels)
 	DownAfter      time.Duration // a store that is silent for so long is lost (max-store-down-time); 0: 30 minutes
 	AddLimit       int           // replicas that a store receives at a time; 0: 4
+
+	MaxMergeMiB        uint64        // neighbours that are both smaller merge (max-merge-region-size); 0: none do
+	SplitMergeInterval time.Duration // how long after its split a region does not merge (split-merge-interval); 0: an hour
 }
 
 // Balancer has the running operators. It is not safe for concurrent use.
@@ -37,6 +40,8 @@ type Balancer struct {
 	running map[uint64]*Operator // by region
 	seen    map[uint64]seen      // regions
 	next    []byte               // where the next patrol begins
+	nextHot int                  // the same among the hot regions
+	targets map[uint64]uint64    // the source of a merge, by its target
 
 	groups map[string]map[uint64]bool // regions that were scattered, by group
 }
@@ -45,6 +50,10 @@ type Balancer struct {
 type seen struct {
 	confVer, term uint64
 	changed       int64 // when someone else changed them; 0: never
+
+	version uint64
+	keys    region.Range
+	split   int64 // when the region last lost keys, or was first seen
 }
 
 // New returns a balancer without operators. A store that has not sent a heartbeat since now counts as silent from now on.
@@ -52,8 +61,9 @@ func New(opts Options, now int64) *Balancer {
 	opts.Replicas = cmp.Or(opts.Replicas, 3)
 	opts.DownAfter = cmp.Or(opts.DownAfter, 30*time.Minute)
 	opts.AddLimit = cmp.Or(opts.AddLimit, 4)
+	opts.SplitMergeInterval = cmp.Or(opts.SplitMergeInterval, time.Hour)
 	return &Balancer{opts: opts, started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
-		groups: map[string]map[uint64]bool{}}
+		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}}
 }
 
 // Operators returns the running operators, ascending by region.
@@ -81,41 +91,88 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	}
 	b.patrol = now
 	for id, o := range b.running {
-		if r, known := c.RegionByID(id); !known || o.isVoid(&r, now) {
+		if r, known := c.RegionByID(id); !known || o.isVoid(&r, now) || o.hasLostTarget(c) {
 			delete(b.running, id)
 		}
 	}
-	stores := b.survey(c, now)
+	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
+	all := b.survey(c, now)
+	for _, r := range all.fullestFirst(b.nextRegions(c)) {
+		if !b.isBusy(r.Region.ID) {
+			started = b.start(started, all, r, b.choose(c, all, r, now), now)
+		}
+	}
+	for range min(len(all.hot), patrolHotRegions) {
+		b.nextHot %= len(all.hot)
+		if r, _ := c.RegionByID(all.hot[b.nextHot].ID); !b.isBusy(r.Region.ID) && b.isSettled(&r, now) {
+			started = b.start(started, all, &r, all.spreadHeat(&r), now)
+		}
+		b.nextHot++
+	}
+	return started
+}
+
+// nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions that were merged.
+func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 	regions := c.ScanRegions(region.Range{Start: b.next}, patrolRegions)
 	b.next = nil
 	if len(regions) == patrolRegions {
 		b.next = regions[patrolRegions-1].Region.Range.End
 	}
-	for _, r := range stores.fullestFirst(regions) {
-		if b.running[r.Region.ID] != nil {
-			continue
-		}
-		if o := stores.check(r, b.isSettled(r, now)); o != nil && o.advance(r, now) {
-			b.running[r.Region.ID] = o
-			stores.plan(r, o.Steps)
-			started = append(started, *o)
-		}
+	if len(b.next) == 0 && len(b.seen) > c.RegionCount() {
+		maps.DeleteFunc(b.seen, func(id uint64, _ seen) bool { _, known := c.RegionByID(id); return !known })
 	}
-	return started
+	return regions
+}
+
+// choose returns the operator that a region needs most, or nil.
+func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
+	settled := b.isSettled(r, now)
+	if o := all.followPolicy(r); o != nil { // first, because it takes only a moment
+		return o
+	}
+	if o := all.check(r, settled); o != nil && !all.wouldBeUndone(r, o) {
+		return o
+	}
+	return b.checkMerge(c, all, r, now)
+}
+
+// start runs an operator and appends it to started, unless it is nil or has nothing to do.
+func (b *Balancer) start(started []Operator, all *stores, r *cluster.RegionInfo, o *Operator, now int64) []Operator {
+	if o == nil || !o.advance(r, now) {
+		return started
+	}
+	b.running[r.Region.ID] = o
+	if o.Target.ID != 0 {
+		b.targets[o.Target.ID] = r.Region.ID
+	}
+	all.plan(r, o.Steps)
+	return append(started, *o)
+}
+
+// isBusy reports whether a region has an operator, or is the target of a merge.
+func (b *Balancer) isBusy(regionID uint64) bool {
+	return b.running[regionID] != nil || b.targets[regionID] != 0
 }
 
 // isSettled reports whether the leader and the members of a region have stayed as they are for a while, apart from changes by operators.
+// It records what it sees of the region.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
 	}
-	last, known := b.seen[r.Region.ID]
-	next := seen{confVer: r.Region.Epoch.ConfVer, term: r.Term, changed: last.changed}
-	if known && next != last {
-		next.changed = now
+	s, known := b.seen[r.Region.ID]
+	if epoch := r.Region.Epoch; s.confVer != epoch.ConfVer || s.term != r.Term || s.version != epoch.Version {
+		if known && (s.confVer != epoch.ConfVer || s.term != r.Term) {
+			s.changed = now
+		}
+		if s.version == 0 || !r.Region.Range.Intersect(s.keys).Equal(s.keys) {
+			s.split = now
+		}
+		s.confVer, s.term, s.version, s.keys = epoch.ConfVer, r.Term, epoch.Version, r.Region.Range
+		b.seen[r.Region.ID] = s
 	}
-	b.seen[r.Region.ID] = next
-	return next.changed == 0 || now-next.changed >= handsOff.Milliseconds()
+	return s.changed == 0 || now-s.changed >= handsOff.Milliseconds()
 }
 
 // Order returns what the leader of a region has to do now, or false. Call it after each heartbeat of the region. The order is for the epoch
@@ -126,11 +183,13 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		return Step{}, false
 	}
 	r, known := c.RegionByID(regionID)
-	if !known || o.isVoid(&r, now) {
+	if !known || o.isVoid(&r, now) || o.hasLostTarget(c) {
 		delete(b.running, regionID)
 		return Step{}, false
 	}
-	b.seen[regionID] = seen{confVer: r.Region.Epoch.ConfVer, term: r.Term, changed: b.seen[regionID].changed}
+	last := b.seen[regionID]
+	last.confVer, last.term = r.Region.Epoch.ConfVer, r.Term
+	b.seen[regionID] = last
 	if !o.advance(&r, now) {
 		delete(b.running, regionID)
 		return Step{}, false
@@ -140,11 +199,11 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 }
 
 // isSafe reports whether the voters that respond and have the data are a majority after the step (B1), and whether the next voter or
-// leader is one of them.
+// leader is one of them. A merge needs all replicas.
 func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, now int64) bool {
 	voters, healthy := 0, 0
 	for _, p := range r.Region.Peers {
-		concerned := p.StoreID == step.Store
+		concerned := p.StoreID == step.Store || step.Kind == Merge
 		info, err := c.Store(p.StoreID)
 		isHealthy := err == nil && b.responds(&info, now) && !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
 		switch {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/region"
 	"tinykv/scheduler/cluster"
 )
 
@@ -19,6 +20,7 @@ const (
 	Promote                        // give it a vote
 	TransferLeader                 // make a store's replica the leader
 	Remove                         // remove a replica
+	Merge                          // merge the region into the operator's target; it names no store
 )
 
 // Step is an order to the leader of a region. A region has at most one replica on a store, so the store identifies it.
@@ -29,6 +31,9 @@ type Step struct {
 
 // String returns a phrase such as "add a learner on store 4".
 func (s Step) String() string {
+	if s.Kind == Merge {
+		return "merge into the neighbour"
+	}
 	return fmt.Sprintf([]string{"add a learner on store %d", "promote the learner on store %d", "transfer the leadership to store %d",
 		"remove the replica on store %d"}[s.Kind], s.Store)
 }
@@ -37,7 +42,8 @@ func (s Step) String() string {
 type Operator struct {
 	RegionID uint64
 	Reason   string
-	Steps    []Step // not yet done, never empty
+	Steps    []Step        // not yet done, never empty
+	Target   region.Region // the neighbour, if the last step is a Merge
 
 	version  uint64 // of the region's epoch
 	confVer  uint64 // of the region's epoch, before the first step changes it
@@ -100,7 +106,7 @@ func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
 	return len(o.Steps) > 0 && (o.Steps[0].Kind != Remove || o.Steps[0].Store != r.Leader.StoreID)
 }
 
-// isVoid reports whether the region was changed by anyone else, or the step takes too long.
+// isVoid reports whether the region was changed by anyone else, or the step takes too long. A merge ends in this way, too: it changes the epoch.
 func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 	step, confVer := o.Steps[0], o.confVer
 	if step.changed(r) {

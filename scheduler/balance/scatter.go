@@ -32,7 +32,7 @@ func (b *Balancer) Scatter(c *cluster.Cluster, group string, ids []uint64, now i
 	all := b.survey(c, now)
 	for _, id := range ids {
 		r, known := c.RegionByID(id)
-		if !known || b.running[id] != nil {
+		if !known || b.isBusy(id) {
 			left = append(left, id)
 			continue
 		}
@@ -41,12 +41,8 @@ func (b *Balancer) Scatter(c *cluster.Cluster, group string, ids []uint64, now i
 			left = append(left, id)
 			continue
 		}
-		if o := (&Operator{RegionID: id, Reason: scatterReason, Steps: steps}); o.advance(&r, now) {
-			b.running[id] = o
-			all.plan(&r, steps)
-			g.plan(&r, steps)
-			started = append(started, *o)
-		}
+		started = b.start(started, all, &r, &Operator{RegionID: id, Reason: scatterReason, Steps: steps}, now)
+		g.plan(&r, steps)
 	}
 	return started, left
 }
@@ -54,11 +50,7 @@ func (b *Balancer) Scatter(c *cluster.Cluster, group string, ids []uint64, now i
 // scatter returns the steps that move a region away from stores that have many regions of its group. It returns false if that is impossible at
 // present.
 func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, ok bool) {
-	var peers []*store
-	for _, p := range r.Region.Peers {
-		peers = append(peers, all.get(p.StoreID))
-	}
-	leader := all.get(r.Leader.StoreID)
+	peers, leader := all.peersOf(r), all.get(r.Leader.StoreID)
 	if r.Term == 0 || !leader.responds || len(r.Learners) > 0 || len(peers) > all.replicas || all.lacksReplica(peers) {
 		return nil, false
 	}
@@ -84,7 +76,8 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 	defer func() { g.leaders[leader.id]++ }()
 	next := leader
 	for _, s := range peers {
-		if s.responds && !s.lost && (!slices.Contains(peers, next) || g.leaders[s.id] < g.leaders[next.id]) {
+		isBetter := s.policy > next.policy || s.policy == next.policy && g.leaders[s.id] < g.leaders[next.id]
+		if s.responds && !s.lost && (!slices.Contains(peers, next) || isBetter) {
 			next = s
 		}
 	}

@@ -24,7 +24,9 @@ type store struct {
 	capacity int64    // bytes
 	bytes    int64    // of its replicas
 	leaders  int
-	adding   int // replicas that operators are adding
+	adding   int          // replicas that operators are adding
+	heat     cluster.Heat // of its hot regions
+	policy   cluster.LeaderPolicy
 
 	responds bool
 	lost     bool // its replicas must leave
@@ -38,6 +40,10 @@ type stores struct {
 	replicas, addLimit int
 	byID               map[uint64]*store
 	accepting          []*store // ascending by id
+
+	hasPolicy bool                    // leaders are evicted from a store, or granted to one
+	hot       []cluster.HotRegion     // the hottest first
+	heat      map[uint64]cluster.Heat // the same, by region
 }
 
 // survey returns the stores with the load that the running operators leave.
@@ -58,18 +64,57 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 			}
 			s.location = append(s.location, value)
 		}
+		if s.policy = info.Store.Leaders; s.policy == cluster.EvictLeaders {
+			s.leaders += evictedLeaders
+		}
+		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
 		hasSpace := info.Stats.Capacity == 0 || info.Stats.Available >= minAvailable
 		if s.accepts = isUp && s.responds && hasSpace && !info.Stats.Busy; s.accepts {
 			all.accepting = append(all.accepting, s)
 		}
 	}
+	all.addHeat(c)
 	for id, o := range b.running {
 		if r, known := c.RegionByID(id); known {
 			all.plan(&r, o.Steps)
 		}
 	}
 	return all
+}
+
+// addHeat adds the heat of the hot regions to their stores.
+func (all *stores) addHeat(c *cluster.Cluster) {
+	all.hot = c.HotRegions()
+	all.heat = make(map[uint64]cluster.Heat, len(all.hot))
+	for _, h := range all.hot {
+		r, _ := c.RegionByID(h.ID)
+		all.heat[h.ID] = h.Heat
+		all.get(r.Leader.StoreID).heat.Read += h.Read
+		for _, p := range r.Region.Peers {
+			all.get(p.StoreID).heat.Write += h.Write
+		}
+	}
+}
+
+// peersOf returns the stores of a region's replicas.
+func (all *stores) peersOf(r *cluster.RegionInfo) []*store {
+	peers := make([]*store, len(r.Region.Peers))
+	for i, p := range r.Region.Peers {
+		peers[i] = all.get(p.StoreID)
+	}
+	return peers
+}
+
+// isHealthy reports whether a region has the right number of replicas, and all are voters that respond and have the data.
+func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
+	for _, p := range r.Region.Peers {
+		if !all.isHealthyVoter(r, p) {
+			return false
+		}
+	}
+	n := len(r.Region.Peers)
+	return n == all.replicas || n < all.replicas && !all.lacksReplica(all.peersOf(r))
 }
 
 // get returns a store. One that is not a member, as when the scheduler has lost its data, keeps its replicas.
@@ -97,7 +142,7 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 
 // plan changes the load of the stores as the steps will.
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
-	leader := all.get(r.Leader.StoreID)
+	leader, heat := all.get(r.Leader.StoreID), all.heat[r.Region.ID]
 	for _, step := range steps {
 		s := all.get(step.Store)
 		_, has := r.Region.PeerOn(step.Store)
@@ -106,12 +151,16 @@ func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 			s.adding++
 			if !has {
 				s.bytes += cost(r)
+				s.heat.Write += heat.Write
 			}
 		case step.Kind == Remove && has:
 			s.bytes -= cost(r)
+			s.heat.Write -= heat.Write
 		case step.Kind == TransferLeader:
 			leader.leaders--
 			s.leaders++
+			leader.heat.Read -= heat.Read
+			s.heat.Read += heat.Read
 			leader = s
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -52,6 +53,11 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 		Header: h.header, Region: regionpb.FromRegion(report.Region), Leader: regionpb.FromPeer(report.Leader),
 		Term:            report.Term,
 		ApproximateSize: report.ApproximateSize, ApproximateKeys: report.ApproximateKeys,
+	}
+	if f := report.Flow; f.Measured { // a rate is the amount of one second
+		now := uint64(time.Now().Unix())
+		req.Interval = &pdpb.TimeInterval{StartTimestamp: now - 1, EndTimestamp: now}
+		req.BytesRead, req.KeysRead, req.BytesWritten, req.KeysWritten = f.Read.Bytes, f.Read.Keys, f.Written.Bytes, f.Written.Keys
 	}
 	for _, p := range req.Region.Peers {
 		if slices.Contains(report.Learners, p.Id) {
@@ -109,6 +115,10 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	order := Order{RegionID: res.GetRegionId(), Epoch: regionpb.ToEpoch(res.GetRegionEpoch())}
 	if t := res.GetTransferLeader(); t != nil {
 		order.Kind, order.Peer = TransferLeader, regionpb.ToPeer(t.GetPeer())
+		return order, true
+	}
+	if m := res.GetMerge(); m != nil {
+		order.Kind, order.Target = Merge, m.GetTarget().GetId()
 		return order, true
 	}
 	change := res.GetChangePeer()

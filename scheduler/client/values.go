@@ -15,6 +15,8 @@ type (
 	StoreStats = cluster.StoreStats
 	Label      = cluster.Label
 	RegionInfo = cluster.RegionInfo
+	Flow       = cluster.Flow
+	Rate       = cluster.Rate
 	Timestamp  = tso.Timestamp
 	API        = cluster.API
 )
@@ -64,9 +66,10 @@ type Order struct {
 	Epoch    region.Epoch // if the region has another one, the order is void
 	Kind     OrderKind
 	Peer     region.Peer
+	Target   uint64 // of a Merge: the id of a neighbour
 }
 
-// OrderKind says what to do with a peer.
+// OrderKind says what to do with a peer or the region.
 type OrderKind uint8
 
 // The kinds of orders.
@@ -75,6 +78,7 @@ const (
 	Promote                         // give it a vote
 	TransferLeader                  // make it the leader
 	Remove                          // remove the replica
+	Merge                           // merge the region into the target
 )
 
 // SplitIDs are the ids of one new region and of its peers, in the order of the old region's peers.

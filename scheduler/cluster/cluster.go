@@ -30,6 +30,7 @@ type Cluster struct {
 	meta    Meta
 	stores  map[uint64]StoreInfo
 	regions regions
+	hot     map[uint64]recentHeat // of the regions that had any lately
 }
 
 // New restores the cluster from saved state. Saved regions that contradict each other are resolved like heartbeats; later
@@ -38,7 +39,7 @@ func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	if meta.ClusterID == 0 {
 		return nil, fmt.Errorf("%w: cluster id 0", ErrInvalid)
 	}
-	c := &Cluster{stores: map[uint64]StoreInfo{}, regions: newRegions()}
+	c := &Cluster{stores: map[uint64]StoreInfo{}, regions: newRegions(), hot: map[uint64]recentHeat{}}
 	for _, s := range meta.Stores {
 		if err := c.checkStore(s); err != nil && !errors.Is(err, ErrTombstone) {
 			return nil, err

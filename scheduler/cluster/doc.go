@@ -39,5 +39,5 @@
 // Cost: a lookup is a binary search. A heartbeat that doesn't change the range updates one record. A split moves the tail
 // of a slice of pointers, which takes 40 microseconds with 100,000 regions.
 //
-// The package decides nothing about placement, and has no statistics of key ranges.
+// Each heartbeat also updates the loads of the stores and the set of hot regions (flow.go). The package decides nothing about placement.
 package cluster

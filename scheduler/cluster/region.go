@@ -16,6 +16,7 @@ type RegionInfo struct {
 	Term            uint64      // the leader's Raft term; 0 if no leader has reported this epoch
 	ApproximateSize uint64      // bytes
 	ApproximateKeys uint64
+	Flow            Flow
 
 	// Ids of peers. Usually all three are empty.
 	Learners []uint64 // have no vote
@@ -39,7 +40,7 @@ func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 	if err := checkRegion(info); err != nil {
 		return HeartbeatResult{}, err
 	}
-	return c.regions.update(info)
+	return c.updateWithFlow(info)
 }
 
 // RegionByKey returns the region that contains key, or false if it is unknown.
@@ -59,6 +60,9 @@ func (c *Cluster) RegionByID(id uint64) (RegionInfo, bool) {
 func (c *Cluster) ScanRegions(keys region.Range, limit int) []RegionInfo {
 	return c.regions.scan(keys, limit)
 }
+
+// RegionCount returns how many regions are known.
+func (c *Cluster) RegionCount() int { return len(c.regions.ordered) }
 
 // Regions returns all regions in key order, to be saved.
 func (c *Cluster) Regions() []region.Region {

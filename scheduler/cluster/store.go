@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// StoreState is the state of a store in the cluster. It only advances.
+// StoreState is the state of a store in the cluster.
 type StoreState uint8
 
 // The states, with the numbers of the wire protocol.
@@ -18,6 +18,16 @@ const (
 	Up        StoreState = iota // serves
 	Offline                     // its replicas are moving to other stores
 	Tombstone                   // removed permanently
+)
+
+// LeaderPolicy says whether a store should lead regions. Of the stores of a region, one with the greatest policy leads.
+type LeaderPolicy int8
+
+// The policies, with the names of PD's schedulers.
+const (
+	EvictLeaders   LeaderPolicy = iota - 1 // as few regions as possible (evict-leader-scheduler)
+	BalanceLeaders                         // its share (balance-leader-scheduler)
+	GrantLeaders                           // as many as possible (grant-leader-scheduler)
 )
 
 // Label describes the location of a store, such as zone=eu1. Replicas are placed on stores with different labels.
@@ -33,6 +43,7 @@ type Store struct {
 	Version       string // of its program, or ""
 	State         StoreState
 	Labels        []Label
+	Leaders       LeaderPolicy
 }
 
 // StoreStats is what a store reports about itself every few seconds.
@@ -70,7 +81,7 @@ func (c *Cluster) PutStore(s Store) (Change, error) {
 		return Change{}, err
 	}
 	if old, ok := c.stores[s.ID]; ok {
-		s.State = old.Store.State // a store can't change its own state
+		s.State, s.Leaders = old.Store.State, old.Store.Leaders // only an administrator changes them
 	}
 	return c.changeStore(s), nil
 }
@@ -95,6 +106,20 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 
 // DrainStore makes a store offline: its replicas have to move to other stores. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrTombstone.
 func (c *Cluster) DrainStore(id uint64) (Change, error) {
+	return c.editStore(id, func(s *Store) { s.State = Offline })
+}
+
+// UndrainStore makes an offline store up again. Errors: those of DrainStore.
+func (c *Cluster) UndrainStore(id uint64) (Change, error) {
+	return c.editStore(id, func(s *Store) { s.State = Up })
+}
+
+// SetLeaderPolicy sets the leader policy of a store. Errors: those of DrainStore.
+func (c *Cluster) SetLeaderPolicy(id uint64, policy LeaderPolicy) (Change, error) {
+	return c.editStore(id, func(s *Store) { s.Leaders = policy })
+}
+
+func (c *Cluster) editStore(id uint64, edit func(*Store)) (Change, error) {
 	info, err := c.Store(id)
 	if err != nil {
 		return Change{}, err
@@ -102,7 +127,7 @@ func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	if info.Store.State == Tombstone {
 		return Change{}, fmt.Errorf("store %d: %w", id, ErrTombstone)
 	}
-	info.Store.State = Offline
+	edit(&info.Store)
 	return c.changeStore(info.Store), nil
 }
 

@@ -109,9 +109,18 @@ func (s *Server) leaderOf(h *pdpb.RequestHeader) (*leader, error) {
 	if err := s.checkCluster(h); err != nil {
 		return nil, err
 	}
+	l, err := s.leading()
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return l, nil
+}
+
+// leading returns the leader's state, or ErrNotLeader.
+func (s *Server) leading() (*leader, error) {
 	l := s.leader.Load()
 	if l == nil || !l.Valid() {
-		return nil, toStatus(ErrNotLeader)
+		return nil, ErrNotLeader
 	}
 	return l, nil
 }

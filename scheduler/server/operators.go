@@ -63,6 +63,7 @@ func (l *leader) sendOrder(regionID uint64) {
 	l.mu.Lock()
 	step, ok := l.balancer.Order(l.cluster, regionID, l.now().UnixMilli())
 	r, _ := l.cluster.RegionByID(regionID)
+	o, _ := l.balancer.Operator(regionID)
 	store := l.stores[r.Leader.StoreID]
 	l.mu.Unlock()
 	if !ok || store == nil {
@@ -76,16 +77,16 @@ func (l *leader) sendOrder(regionID uint64) {
 		}
 		peer.ID, peer.StoreID = id, step.Store
 	}
-	res := toOrder(&r, step, regionpb.FromPeer(peer))
+	res := toOrder(&r, &o, regionpb.FromPeer(peer))
 	res.Header = &pdpb.ResponseHeader{ClusterId: l.clusterID}
 	store.add(res)
 }
 
-func toOrder(r *cluster.RegionInfo, step balance.Step, peer *metapb.Peer) *pdpb.RegionHeartbeatResponse {
+func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdpb.RegionHeartbeatResponse {
 	res := &pdpb.RegionHeartbeatResponse{
 		RegionId: r.Region.ID, RegionEpoch: regionpb.FromEpoch(r.Region.Epoch), TargetPeer: regionpb.FromPeer(r.Leader),
 	}
-	switch step.Kind {
+	switch o.Steps[0].Kind {
 	case balance.AddLearner:
 		peer.Role = metapb.PeerRole_Learner
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_AddLearnerNode}
@@ -95,6 +96,8 @@ func toOrder(r *cluster.RegionInfo, step balance.Step, peer *metapb.Peer) *pdpb.
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_RemoveNode}
 	case balance.TransferLeader:
 		res.TransferLeader = &pdpb.TransferLeader{Peer: peer}
+	case balance.Merge:
+		res.Merge = &pdpb.Merge{Target: regionpb.FromRegion(o.Target)}
 	}
 	return res
 }

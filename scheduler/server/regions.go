@@ -66,7 +66,7 @@ func (s *Server) RegionHeartbeat(
 func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses) error {
 	info := cluster.RegionInfo{
 		Region: regionpb.ToRegion(req.GetRegion()), Leader: regionpb.ToPeer(req.GetLeader()), Term: req.GetTerm(),
-		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(),
+		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Flow: toFlow(req),
 	}
 	for _, p := range req.GetRegion().GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {
@@ -93,6 +93,20 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 	}
 	l.sendOrder(info.Region.ID)
 	return nil
+}
+
+// toFlow returns the flow in a heartbeat. Without an interval it is not measured.
+func toFlow(req *pdpb.RegionHeartbeatRequest) cluster.Flow {
+	start, end := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
+	if end <= start {
+		return cluster.Flow{}
+	}
+	seconds := end - start
+	return cluster.Flow{
+		Read:     cluster.Rate{Bytes: req.GetBytesRead() / seconds, Keys: req.GetKeysRead() / seconds},
+		Written:  cluster.Rate{Bytes: req.GetBytesWritten() / seconds, Keys: req.GetKeysWritten() / seconds},
+		Measured: true,
+	}
 }
 
 // requestSave lets flushRegions save the regions soon.

@@ -12,6 +12,7 @@
 package balancetest
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -170,7 +171,10 @@ func (s *Simulation) Step() {
 // CarryOut lets the regions with operators send a heartbeat, and execute the orders.
 func (s *Simulation) CarryOut() {
 	for _, o := range s.Balancer.Operators() {
-		r, _ := s.View.RegionByID(o.RegionID)
+		r, known := s.View.RegionByID(o.RegionID)
+		if !known {
+			continue // it has merged
+		}
 		r.Pending = slices.DeleteFunc(slices.Clone(r.Pending), func(id uint64) bool {
 			at, known := s.caughtUp[id]
 			return known && at <= s.Now
@@ -186,6 +190,10 @@ func (s *Simulation) CarryOut() {
 func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	if order.Kind == balance.TransferLeader && s.Dead[order.Store] {
 		return // the scheduler doesn't know yet
+	}
+	if order.Kind == balance.Merge {
+		s.merge(r)
+		return
 	}
 	peer, has := r.Region.PeerOn(order.Store)
 	s.Logf("minute %.1f, region %d on %v, led by store %d: %v", float64(s.Now)/60_000-60, r.Region.ID, stores(&r), r.Leader.StoreID, order)
@@ -231,6 +239,25 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	}
 	s.check("orders", alive > voters/2, "a majority of the region's voters is alive after each order", "%d of %d", alive, voters)
 	s.Report(r)
+}
+
+// merge lets the target of a region's operator take over the region.
+func (s *Simulation) merge(source cluster.RegionInfo) {
+	o, _ := s.Balancer.Operator(source.Region.ID)
+	target, _ := s.View.RegionByID(o.Target.ID)
+	s.Logf("region %d merges into region %d", source.Region.ID, target.Region.ID)
+	from, to := slices.Sorted(slices.Values(stores(&source))), slices.Sorted(slices.Values(stores(&target)))
+	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
+	if keys, more := &target.Region.Range, source.Region.Range; len(keys.End) > 0 && bytes.Equal(keys.End, more.Start) {
+		keys.End = more.End
+	} else {
+		s.check("orders", len(more.End) > 0 && bytes.Equal(more.End, keys.Start), "regions that merge are neighbours", "%v and %v", more, *keys)
+		keys.Start = more.Start
+	}
+	target.Region.Epoch.Version = max(target.Region.Epoch.Version, source.Region.Epoch.Version) + 1
+	target.ApproximateSize += source.ApproximateSize
+	target.ApproximateKeys += source.ApproximateKeys
+	s.Report(target)
 }
 
 // stores returns where a region has replicas.

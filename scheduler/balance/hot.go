@@ -1,0 +1,107 @@
+// Hot regions: writes are work for all replicas, so replicas move. Reads are work for the leader, so a transfer is often enough.
+
+package balance
+
+import (
+	"slices"
+
+	"tinykv/scheduler/cluster"
+)
+
+const (
+	// hotTolerance is the difference in heat that is left alone. Flows vary much more than sizes do.
+	hotTolerance = 0.2
+	// patrolHotRegions is how many hot regions one patrol looks at.
+	patrolHotRegions = 20
+)
+
+// relieves reports whether a store with the heat to, and with the moved heat added, is clearly cooler than a store with the heat from. A region
+// that alone makes its store hot stays: it would make any other store as hot.
+func relieves(from, to, moved int64) bool {
+	return moved > 0 && float64(to+moved)*(1+hotTolerance) < float64(from)
+}
+
+// overheats reports whether a move makes the heat of two stores less even.
+func overheats(from, to, moved int64) bool { return moved > 0 && to+moved > from }
+
+// spreadHeat returns an operator that moves the work for a hot region to a cooler store, or nil.
+func (all *stores) spreadHeat(r *cluster.RegionInfo) *Operator {
+	if !all.isHealthy(r) {
+		return nil
+	}
+	if o := all.spreadWrites(r); o != nil {
+		return o
+	}
+	return all.spreadReads(r)
+}
+
+// spreadWrites moves a replica between the two stores whose writes differ most.
+func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
+	var from, to *store
+	peers, heat := all.peersOf(r), all.heat[r.Region.ID]
+	for _, f := range peers {
+		for _, t := range all.accepting {
+			if relieves(f.heat.Write, t.heat.Write, heat.Write) && (to == nil || f.heat.Write-t.heat.Write > from.heat.Write-to.heat.Write) &&
+				f.policy != cluster.GrantLeaders && all.canReplace(f, t, peers) {
+				from, to = f, t
+			}
+		}
+	}
+	if to == nil {
+		return nil
+	}
+	return all.operator(r, "spread hot writes", from, to)
+}
+
+// spreadReads transfers the leadership to the follower with the fewest reads. If no follower is cool enough, the leader moves to another store.
+func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
+	const reason = "spread hot reads"
+	var to *store
+	from, peers, heat := all.get(r.Leader.StoreID), all.peersOf(r), all.heat[r.Region.ID]
+	isBest := func(t *store) bool {
+		return relieves(from.heat.Read, t.heat.Read, heat.Read) && (to == nil || t.heat.Read < to.heat.Read)
+	}
+	for _, t := range all.successors(r) {
+		if isBest(t) {
+			to = t
+		}
+	}
+	if to != nil {
+		return transfer(r, reason, to)
+	}
+	for _, t := range all.accepting {
+		if isBest(t) && t.policy >= from.policy && !overheats(from.heat.Write, t.heat.Write, heat.Write) && all.canReplace(from, t, peers) {
+			to = t
+		}
+	}
+	if to == nil {
+		return nil
+	}
+	steps := []Step{{AddLearner, to.id}, {Promote, to.id}, {TransferLeader, to.id}, {Remove, from.id}}
+	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: steps}
+}
+
+// canReplace reports whether a replica can move to a store now, and is as far from the other replicas there.
+func (all *stores) canReplace(from, to *store, peers []*store) bool {
+	return to.adding < all.addLimit && !slices.Contains(peers, to) && shared(to, from, peers) <= shared(from, from, peers)
+}
+
+// wouldBeUndone reports whether an operator only evens out bytes or leaders, at the cost of something more important: even heat, or a leader
+// policy.
+func (all *stores) wouldBeUndone(r *cluster.RegionInfo, o *Operator) bool {
+	byKind := map[StepKind]*store{}
+	for _, step := range o.Steps {
+		byKind[step.Kind] = all.get(step.Store)
+	}
+	heat, peers := all.heat[r.Region.ID], all.peersOf(r)
+	if from, to := byKind[Remove], byKind[AddLearner]; from != nil || to != nil {
+		if from == nil || to == nil || from.lost || shared(to, from, peers) < shared(from, from, peers) {
+			return false // a repair
+		}
+		if overheats(from.heat.Write, to.heat.Write, heat.Write) {
+			return true
+		}
+	}
+	from, to := all.get(r.Leader.StoreID), byKind[TransferLeader]
+	return to != nil && (to.policy < from.policy || overheats(from.heat.Read, to.heat.Read, heat.Read))
+}

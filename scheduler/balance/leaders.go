@@ -1,0 +1,86 @@
+// Leaders on request: they are evicted from a store, granted to a store, or scattered.
+
+package balance
+
+import (
+	"math"
+	"slices"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+// evictedLeaders is added to the leaders of a store that should have none. So every choice of the store with the fewest leaders takes it last.
+const evictedLeaders = 1 << 30
+
+// followPolicy returns the transfer that the leader policies of a region's stores ask for, or nil.
+func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
+	if !all.hasPolicy {
+		return nil
+	}
+	leader := all.get(r.Leader.StoreID)
+	to := leader
+	for _, s := range all.successors(r) {
+		if s.policy > to.policy || to != leader && s.policy == to.policy && s.leaders < to.leaders {
+			to = s
+		}
+	}
+	switch {
+	case to == leader:
+		return nil
+	case leader.policy == cluster.EvictLeaders:
+		return transfer(r, "evict a leader", to)
+	default:
+		return transfer(r, "grant a leader", to)
+	}
+}
+
+// successors returns the stores that can take over the leadership of a region now, without a violation of a leader policy.
+func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
+	leader := all.get(r.Leader.StoreID)
+	if r.Term == 0 || !leader.responds {
+		return nil
+	}
+	for _, p := range r.Region.Peers {
+		if s := all.get(p.StoreID); s != leader && s.policy >= leader.policy && all.isHealthyVoter(r, p) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+func (all *stores) isHealthyVoter(r *cluster.RegionInfo, p region.Peer) bool {
+	s := all.get(p.StoreID)
+	return s.responds && !s.lost && !slices.Contains(r.Learners, p.ID) && !slices.Contains(r.Pending, p.ID) && !slices.Contains(r.Down, p.ID)
+}
+
+func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
+	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: []Step{{TransferLeader, to.id}}}
+}
+
+// ScatterLeaders spreads the leaders of the regions in a range evenly over the stores of their replicas, and returns the new operators. It
+// copies no data. Regions that have an operator are skipped. The others count as changed by hand, so the balancer evens out the totals of the
+// stores with regions outside the range.
+func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
+	all, regions, leaders := b.survey(c, now), c.ScanRegions(keys, math.MaxInt), map[uint64]int{}
+	for i := range regions {
+		leaders[regions[i].Leader.StoreID]++
+	}
+	for i := range regions {
+		r := &regions[i]
+		successors := all.successors(r)
+		if b.isBusy(r.Region.ID) || len(successors) == 0 {
+			continue
+		}
+		s := b.seen[r.Region.ID]
+		s.changed = now
+		b.seen[r.Region.ID] = s
+		to := slices.MinFunc(successors, func(a, b *store) int { return leaders[a.id] - leaders[b.id] })
+		if leaders[r.Leader.StoreID] >= leaders[to.id]+2 {
+			leaders[r.Leader.StoreID]--
+			leaders[to.id]++
+			started = b.start(started, all, r, transfer(r, "scatter leaders", to), now)
+		}
+	}
+	return started
+}

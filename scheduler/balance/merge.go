@@ -1,0 +1,83 @@
+// Merges: each region costs memory and heartbeats, so small neighbours become one region.
+
+package balance
+
+import (
+	"slices"
+
+	"tinykv/scheduler/cluster"
+)
+
+const (
+	// mergeKeysPerMiB turns Options.MaxMergeMiB into a number of keys, as in PD.
+	mergeKeysPerMiB = 10_000
+	// mergeLimit is how many merges run at a time.
+	mergeLimit = 8
+)
+
+// checkMerge returns an operator that merges a region into a neighbour, or nil. Of two neighbours it takes the one that needs fewer steps.
+func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) (best *Operator) {
+	if len(b.targets) >= mergeLimit || !b.mayMerge(all, r, now) {
+		return nil
+	}
+	var neighbours []cluster.RegionInfo
+	if left, known := c.PreviousRegion(r.Region.Range.Start); known {
+		neighbours = append(neighbours, left)
+	}
+	if right, known := c.RegionByKey(r.Region.Range.End); known && len(r.Region.Range.End) > 0 {
+		neighbours = append(neighbours, right)
+	}
+	for i := range neighbours {
+		target := &neighbours[i]
+		if target.ApproximateSize < r.ApproximateSize || !b.mayMerge(all, target, now) {
+			continue // the smaller region moves
+		}
+		if steps := all.mergeSteps(r, target); steps != nil && (best == nil || len(steps) < len(best.Steps)) {
+			best = &Operator{RegionID: r.Region.ID, Reason: "merge small regions", Steps: steps, Target: target.Region}
+		}
+	}
+	return best
+}
+
+// mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may be meant for data that has yet to come, and a
+// hot region may have split because of its load.
+func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool {
+	id, limit := r.Region.ID, b.opts.MaxMergeMiB
+	return r.ApproximateSize>>20 < limit && r.ApproximateKeys/mergeKeysPerMiB < limit && all.heat[id] == cluster.Heat{} &&
+		!b.isBusy(id) && b.isSettled(r, now) && now-b.seen[id].split >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
+}
+
+// mergeSteps returns the steps that move a region to the stores of the target, and merge it. It returns nil if that is impossible at present.
+func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
+	has, wants := all.peersOf(r), all.peersOf(target)
+	if len(has) != len(wants) {
+		return nil
+	}
+	for _, s := range wants {
+		if slices.Contains(has, s) {
+			continue
+		}
+		if !s.accepts || s.adding >= all.addLimit {
+			return nil
+		}
+		steps = append(steps, Step{AddLearner, s.id}, Step{Promote, s.id})
+	}
+	if !slices.Contains(wants, all.get(r.Leader.StoreID)) {
+		steps = append(steps, Step{TransferLeader, target.Leader.StoreID})
+	}
+	for _, s := range has {
+		if !slices.Contains(wants, s) {
+			steps = append(steps, Step{Remove, s.id})
+		}
+	}
+	return append(steps, Step{Kind: Merge})
+}
+
+// hasLostTarget reports whether an operator is a merge whose target has changed.
+func (o *Operator) hasLostTarget(c *cluster.Cluster) bool {
+	if o.Target.ID == 0 {
+		return false
+	}
+	target, _ := c.RegionByID(o.Target.ID)
+	return target.Region.Epoch != o.Target.Epoch
+}

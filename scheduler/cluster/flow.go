@@ -1,0 +1,92 @@
+// Flow: how much clients read and write in each region, and which regions are hot.
+
+package cluster
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// keyCost is how many bytes take as much work as finding one key.
+	keyCost = 256
+	// minHeat is the heat from which a region is hot: 64 KiB or 256 small pairs per second.
+	minHeat = 64 << 10
+)
+
+// Rate is an amount of data per second.
+type Rate struct{ Bytes, Keys uint64 }
+
+// Flow is what clients read and write in a region.
+type Flow struct {
+	Read, Written Rate
+	Measured      bool // false: the leader is too new to know
+}
+
+// Heat is the work that a hot region causes, in bytes per second. Reads are work for the leader, writes for all replicas.
+type Heat struct{ Read, Write int64 }
+
+// HotRegion is a region whose Heat is not zero.
+type HotRegion struct {
+	ID uint64
+	Heat
+}
+
+// heat returns 0 for a rate that is not worth a move. The upper limits keep sums of forged rates from overflowing.
+func (r Rate) heat() int64 {
+	if h := int64(min(r.Bytes, 1<<40) + keyCost*min(r.Keys, 1<<32)); h >= minHeat {
+		return h
+	}
+	return 0
+}
+
+// recentHeat is the heat in the last heartbeats of a region, the newest first.
+type recentHeat [3]Heat
+
+// median ignores a single burst or pause.
+func (h recentHeat) median() Heat {
+	median := func(a, b, c int64) int64 { return max(min(a, b), min(max(a, b), c)) }
+	return Heat{median(h[0].Read, h[1].Read, h[2].Read), median(h[0].Write, h[1].Write, h[2].Write)}
+}
+
+// updateWithFlow updates the regions and their heat. A region keeps its flow until a new leader has measured it: otherwise a hot region would
+// look idle after each transfer. After a split or a merge the flow is unknown.
+func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
+	id, reported := info.Region.ID, info.Flow
+	var recent recentHeat
+	if old := c.regions.byID[id]; old != nil && old.Region.Epoch.Version == info.Region.Epoch.Version {
+		recent = c.hot[id]
+		if !reported.Measured {
+			info.Flow = old.Flow
+		}
+	}
+	result, err := c.regions.update(info)
+	if err != nil {
+		return result, err
+	}
+	for _, removed := range result.Removed {
+		delete(c.hot, removed)
+	}
+	if reported.Measured {
+		recent = recentHeat{{reported.Read.heat(), reported.Written.heat()}, recent[0], recent[1]}
+	}
+	if recent == (recentHeat{}) {
+		delete(c.hot, id)
+	} else {
+		c.hot[id] = recent
+	}
+	return result, nil
+}
+
+// HotRegions returns the regions that were hot in two of their last three heartbeats, the hottest first.
+func (c *Cluster) HotRegions() (hot []HotRegion) {
+	for id, recent := range c.hot {
+		if h := recent.median(); h != (Heat{}) {
+			hot = append(hot, HotRegion{id, h})
+		}
+	}
+	slices.SortFunc(hot, func(a, b HotRegion) int {
+		return cmp.Or(cmp.Compare(b.Read+b.Write, a.Read+a.Write), cmp.Compare(a.ID, b.ID))
+	})
+	return hot
+}

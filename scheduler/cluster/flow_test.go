@@ -1,0 +1,33 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+// Each letter is a heartbeat: hot, cold, unmeasured, after a split, or of a neighbour after a merge.
+func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
+	for heartbeats, want := range map[string]int{"h": 0, "hh": 1, "hhc": 1, "hhcc": 0, "huu": 0, "hhuuu": 1, "hhs": 0, "hhm": 0} {
+		c := threeRegions(t)
+		r, _ := c.RegionByKey(nil)
+		for _, letter := range heartbeats {
+			r.Flow = cluster.Flow{Measured: letter == 'h' || letter == 'c'}
+			switch letter {
+			case 'h':
+				r.Flow.Read.Keys = 1000
+			case 's':
+				r.Region.Epoch.Version++
+			case 'm':
+				r.Region.ID, r.Region.Epoch.Version, r.Region.Range = 99, 99, region.Range{}
+			}
+			_, err := c.RegionHeartbeat(r)
+			require.NoError(t, err)
+		}
+		assert.Len(t, c.HotRegions(), want, heartbeats)
+	}
+}
