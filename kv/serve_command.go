@@ -34,7 +34,7 @@ const (
 
 // clusterFlags are the flags that have an effect only with --scheduler.
 var clusterFlags = []string{
-	"labels", "reads", "tick", "log-entries", "faults", "region-max-size", "region-max-keys", "region-split-size",
+	"labels", "reads", "tick", "log-entries", "faults", "region-max-size", "region-max-keys", "region-split-size", "region-split-qps",
 }
 
 // readModes are the values of --reads.
@@ -109,6 +109,8 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.Var((*byteSize)(&f.RegionMaxSize), "region-max-size", "a larger region splits")
 	flags.Uint64Var(&f.RegionMaxKeys, "region-max-keys", node.DefaultRegionMaxKeys, "a region with more keys splits")
 	flags.Var((*byteSize)(&f.RegionSplitSize), "region-split-size", "size of the parts (default 2/3 of --region-max-size)")
+	flags.Uint64Var(&f.RegionSplitQPS, "region-split-qps", node.DefaultRegionSplitQPS, "a region with so many requests per second, and "+
+		"many more than the others, splits; 0: never")
 	flags.Uint64Var(&f.LogEntries, "log-entries", 0, "entries that the log of a region may have before it is compacted (65536); a "+
 		"store that lacks four times as many gets a snapshot")
 	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores")

@@ -53,6 +53,8 @@ type Config struct {
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or as many
 	// keys in proportion. 0: 144 MiB, 1,440,000, and two thirds of RegionMaxSize, as in TiKV.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
+	// A region with RegionSplitQPS requests per second, and many more than the others, splits in two. 0: no region splits by load.
+	RegionSplitQPS uint64
 }
 
 const (
@@ -63,8 +65,9 @@ const (
 
 // Limits of a region.
 const (
-	DefaultRegionMaxSize = 144 << 20 // bytes
-	DefaultRegionMaxKeys = 1_440_000
+	DefaultRegionMaxSize  = 144 << 20 // bytes
+	DefaultRegionMaxKeys  = 1_440_000
+	DefaultRegionSplitQPS = 3000 // of "kv serve", as in TiKV
 )
 
 func (c Config) withDefaults() Config {

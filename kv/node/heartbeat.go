@@ -21,11 +21,11 @@ const heartbeatInterval = 10 * time.Second
 // heartbeats remembers what the scheduler knows.
 type heartbeats struct {
 	*membership
-	regionSize func(region.Region) (regionSize, error)
-	stream     *client.Heartbeats
-	store      time.Time // of the last heartbeat of the store
-	peers      int       // that it reported
-	regions    map[uint64]regionHeartbeat
+	storage storage
+	stream  *client.Heartbeats
+	store   time.Time // of the last heartbeat of the store
+	peers   int       // that it reported
+	regions map[uint64]regionHeartbeat
 }
 
 // orderLimit bounds the execution of an order.
@@ -35,7 +35,8 @@ const orderLimit = 10 * time.Second
 type regionHeartbeat struct {
 	term    uint64
 	epoch   region.Epoch
-	pending int // learners without the data
+	pending int // peers without the data
+	down    int
 	sent    time.Time
 }
 
@@ -53,7 +54,7 @@ func (m *membership) sendHeartbeats(ctx context.Context, s storage) error {
 			}
 		})
 	}
-	h := &heartbeats{membership: m, regionSize: s.regionSize, stream: m.scheduler.Heartbeats(m.log, execute)}
+	h := &heartbeats{membership: m, storage: s, stream: m.scheduler.Heartbeats(m.log, execute)}
 	defer h.stream.Close()
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()
@@ -129,18 +130,18 @@ func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
 
 // sendRegion reports a region, unless the scheduler knows all of it. It returns the last heartbeat of the region.
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
-	last, pending := h.regions[v.Region.ID], h.pendingLearners(v)
-	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(pending), sent: last.sent}
+	last, pending := h.regions[v.Region.ID], append(h.pendingLearners(v), v.Pending...)
+	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(pending), down: len(v.Down), sent: last.sent}
 	if next == last && time.Since(last.sent) < heartbeatInterval {
 		return last, nil
 	}
-	size, err := h.regionSize(v.Region)
+	size, err := h.storage.regionSize(v.Region)
 	if err != nil {
 		return last, err
 	}
 	err = h.stream.Send(ctx, client.RegionInfo{
 		Region: v.Region, Leader: v.Peer, Term: v.Term, ApproximateSize: size.bytes, ApproximateKeys: size.keys,
-		Learners: v.Learners, Pending: pending,
+		Learners: v.Learners, Pending: pending, Down: v.Down, Flow: h.storage.regionFlow(v),
 	})
 	next.sent = time.Now()
 	return next, err

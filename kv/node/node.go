@@ -119,6 +119,8 @@ type storage interface {
 	Changed() <-chan struct{}
 	// regionSize returns about how much a region holds that the store leads.
 	regionSize(r region.Region) (regionSize, error)
+	// regionFlow returns how much clients read and write in a region that the store leads.
+	regionFlow(v *replica.View) client.Flow
 	// execute carries out an order of the scheduler, if it is still valid.
 	execute(ctx context.Context, o client.Order) error
 	// register adds what only this kind of store serves to the gRPC server and to the status page.

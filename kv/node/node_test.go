@@ -23,6 +23,7 @@ import (
 	"tinykv/kv/admin"
 	"tinykv/kv/client"
 	"tinykv/proto/tikvpb"
+	"tinykv/scheduler/balance"
 	schedulerclient "tinykv/scheduler/client"
 	scheduler "tinykv/scheduler/server"
 )
@@ -59,13 +60,19 @@ func start(t *testing.T, cfg Config) *Node {
 // startScheduler runs a scheduler until the test ends, and returns its address.
 func startScheduler(t *testing.T) string {
 	t.Helper()
+	_, addr := startSchedulerWith(t, balance.Options{})
+	return addr
+}
+
+func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, string) {
+	t.Helper()
 	lis, err := net.Listen("tcp", anyPort)
 	require.NoError(t, err)
-	s, err := scheduler.New(step(t), scheduler.Options{Member: scheduler.NewMemory("http://" + lis.Addr().String())})
+	s, err := scheduler.New(step(t), scheduler.Options{Member: scheduler.NewMemory("http://" + lis.Addr().String()), Balance: opts})
 	require.NoError(t, err)
 	go func() { _ = s.Serve(lis) }()
 	t.Cleanup(func() { s.Close(step(t)) })
-	return lis.Addr().String()
+	return s, lis.Addr().String()
 }
 
 func connect(t *testing.T, scheduler string) client.Raw {

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore"
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 )
@@ -22,7 +23,7 @@ import (
 //
 // Writes count as new pairs, also if they replace or delete one. The next scan corrects that.
 type regionSizes struct {
-	written func(regionID uint64) (bytes, keys uint64) // RaftStore.Written
+	traffic func(regionID uint64) raftstore.Traffic
 	data    engine.Engine
 
 	mu      sync.Mutex // guards regions
@@ -61,8 +62,8 @@ func (s *regionSizes) of(r region.Region) (regionSize, error) {
 }
 
 func (s *regionSizes) writtenTo(regionID uint64) regionSize {
-	bytes, keys := s.written(regionID)
-	return regionSize{bytes, keys}
+	t := s.traffic(regionID)
+	return regionSize{t.WrittenBytes, t.WrittenKeys}
 }
 
 // set records a measurement. m.written must be from before it.

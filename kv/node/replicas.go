@@ -43,6 +43,8 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 		return s.ChangePeer(ctx, rc, raft.ConfChangeRemoveNode, o.Peer)
 	case client.TransferLeader:
 		return s.TransferLeader(ctx, o.RegionID, o.Peer.ID)
+	case client.Merge:
+		return s.MergeRegion(ctx, o.RegionID, o.Target)
 	default:
 		return fmt.Errorf("unknown order %v", o)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -39,6 +40,7 @@ type replicatedStore struct {
 	transport  *transport.Transport
 	membership *membership
 	sizes      *regionSizes
+	windows    atomic.Pointer[windows]
 	faults     bool
 }
 
@@ -92,11 +94,13 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	if err != nil {
 		return nil, adviseReplace(err)
 	}
-	s.sizes = &regionSizes{written: s.Written, data: data, regions: map[uint64]measuredSize{}}
+	s.windows.Store(&windows{})
+	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport})
 	n.goUntilClosed(s.watchLearners)
 	n.goUntilClosed(s.removeForgottenPeers)
 	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })
+	n.goUntilClosed(func(ctx context.Context) { s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS) })
 	n.goUntilClosed(func(ctx context.Context) { n.logLeaders(ctx, s.RaftStore) })
 	return s, nil
 }

@@ -14,6 +14,7 @@ import (
 	"bytes"
 	"fmt"
 	"iter"
+	"slices"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/mvcc"
@@ -132,4 +133,29 @@ func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	}
 	parts[n-2].size = both
 	return parts[:n-1]
+}
+
+// divideLoad returns the key that divides a sample of accesses, oldest first, most evenly. Each side must get more than a fifth of the earlier
+// accesses and of the later ones. Otherwise it returns nil: a split helps neither with a single hot key, nor with keys that keep ascending.
+func divideLoad(api client.API, accesses []pair) (best []byte) {
+	earlier, later := accesses[:len(accesses)/2], accesses[len(accesses)/2:]
+	sorted := slices.SortedFunc(slices.Values(accesses), func(a, b pair) int { return bytes.Compare(a.key, b.key) })
+	most := len(later) / 5
+	for key := range withStartKeys(api, slices.Values(sorted)) {
+		if n := min(smallerSide(earlier, key), smallerSide(later, key)); n > most {
+			best, most = bytes.Clone(key), n
+		}
+	}
+	return best
+}
+
+// smallerSide returns how many pairs the smaller part has after a split at key.
+func smallerSide(pairs []pair, key []byte) int {
+	left := 0
+	for _, p := range pairs {
+		if bytes.Compare(p.key, key) < 0 {
+			left++
+		}
+	}
+	return min(left, len(pairs)-left)
 }

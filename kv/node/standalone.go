@@ -107,6 +107,9 @@ func (s *standaloneStore) regionSize(r region.Region) (regionSize, error) {
 	return estimateSize(s.data, r.Range)
 }
 
+// regionFlow implements storage. The region can neither split nor move, so its flow is not measured.
+func (*standaloneStore) regionFlow(*replica.View) client.Flow { return client.Flow{} }
+
 func (*standaloneStore) register(*grpc.Server, *http.ServeMux) {}
 
 func (*standaloneStore) stop() error { return nil }

@@ -77,6 +77,7 @@ type regionSnapshot struct {
 	engine.Snapshot
 	region region.Region
 	term   uint64
+	meter  *meter // RaftStore.Snapshot sets it; nil: reads are not counted
 }
 
 // Term returns the term in which this peer led when it took the snapshot. A write that depends on the snapshot must name it.
@@ -87,11 +88,19 @@ func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if !s.region.Range.Contains(key) {
 		return nil, &region.KeyNotInRegionError{Key: key, RegionID: s.region.ID, Range: s.region.Range}
 	}
-	return s.Snapshot.Get(cf, key)
+	value, err := s.Snapshot.Get(cf, key)
+	if s.meter != nil {
+		s.meter.read(cf, key, value)
+	}
+	return value, err
 }
 
 // Iterator implements engine.Snapshot. It returns only keys of the region.
 func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	within := s.region.Range.Intersect(region.Range{Start: opts.Lower, End: opts.Upper})
-	return s.Snapshot.Iterator(cf, engine.IterOptions{Lower: within.Start, Upper: within.End})
+	it, err := s.Snapshot.Iterator(cf, engine.IterOptions{Lower: within.Start, Upper: within.End})
+	if err != nil || s.meter == nil {
+		return it, err
+	}
+	return &meteredIterator{Iterator: it, meter: s.meter, cf: cf}, nil
 }

@@ -29,7 +29,7 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 	if snap, ok := s.byLease(rc); ok {
 		s.metrics.byLease.Inc()
 		s.reportUse(rc.GetRegionId())
-		return snap, nil
+		return s.metered(snap), nil
 	}
 	s.metrics.byIndex.Inc()
 	a, err := s.confirmRead(ctx, contextOf(rc))
@@ -45,7 +45,7 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 		_ = a.snapshot.Close()
 		return nil, &region.EpochNotMatchError{Current: []region.Region{view.Region}}
 	}
-	return &regionSnapshot{Snapshot: a.snapshot, region: view.Region, term: a.term}, nil
+	return s.metered(&regionSnapshot{Snapshot: a.snapshot, region: view.Region, term: a.term}), nil
 }
 
 // Region returns the region that a request is for. Errors: those of Snapshot.
@@ -127,7 +127,7 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 	id := s.nextID.Add(1)
 	err := s.propose(ctx, store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch}, batch.Size())
 	if err == nil {
-		s.views.wrote(rc.GetRegionId(), batch)
+		s.views.meter(rc.GetRegionId()).wrote(batch)
 	}
 	return err
 }

@@ -285,8 +285,6 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 		n := c.leader(1, 2, 3)
 		require.NoError(t, n.write("a", "1"))
 		require.NoError(t, n.write("m", "2"))
-		bytes, keys := n.store.Written(regionID)
-		assert.Equal(t, []uint64{4, 2}, []uint64{bytes, keys})
 
 		created := command.NewRegion{ID: 20, Start: []byte("g"), PeerIDs: []uint64{21, 22, 23}}
 		old := n.rc()

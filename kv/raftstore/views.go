@@ -1,4 +1,4 @@
-// Views: what readers outside the loop know of each region, and how much was written to it.
+// Views: what readers outside the loop know of each region.
 
 package raftstore
 
@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/kv/store"
@@ -31,18 +30,9 @@ type sortedViews struct {
 
 // cell is what is known of one region.
 type cell struct {
-	view        atomic.Pointer[replica.View]
-	bytes, keys atomic.Uint64 // Written
-	used        atomic.Int64  // the time of the last event store.Used
-}
-
-// Written returns how much clients have written to a region through this store. The numbers grow as long as the store has a peer of
-// the region.
-func (s *RaftStore) Written(regionID uint64) (bytes, keys uint64) {
-	if c := s.views.cell(regionID); c != nil {
-		return c.bytes.Load(), c.keys.Load()
-	}
-	return 0, 0
+	view  atomic.Pointer[replica.View]
+	meter meter
+	used  atomic.Int64 // the time of the last event store.Used
 }
 
 // reportUse keeps a region awake that clients read by its lease.
@@ -54,13 +44,6 @@ func (s *RaftStore) reportUse(regionID uint64) {
 	now, last := int64(s.now()), c.used.Load()
 	if now-last >= int64(s.opts.TickInterval)*int64(s.opts.HibernateTicks)/4 && c.used.CompareAndSwap(last, now) {
 		s.report(store.Used{RegionID: regionID})
-	}
-}
-
-func (v *views) wrote(regionID uint64, b *engine.Batch) {
-	if c := v.cell(regionID); c != nil {
-		c.bytes.Add(uint64(b.Size() - b.Len()*engine.OpOverhead))
-		c.keys.Add(uint64(b.Len()))
 	}
 }
 

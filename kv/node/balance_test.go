@@ -1,0 +1,117 @@
+// Stores execute what the balancer decides about merges, leaders and hot regions.
+
+package node
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
+	scheduler "tinykv/scheduler/server"
+)
+
+var hotFlag = flag.Bool("hot", false, "run the tests of hot regions, which wait for several heartbeats")
+
+// balanceLimit includes the minute for which the balancer leaves a region alone after an election.
+const balanceLimit = 5 * time.Minute
+
+type balancedCluster struct {
+	t      *testing.T
+	cfg    Config
+	server *scheduler.Server
+	pd     *client.Client
+}
+
+// startBalanced starts a store with one region for each of the keys 0, 1, 2 and so on.
+func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedCluster {
+	t.Helper()
+	server, addr := startSchedulerWith(t, opts)
+	c := &balancedCluster{t: t, cfg: config(t), server: server, pd: schedulerClient(t, addr)}
+	c.cfg.Schedulers, c.cfg.TickInterval = []string{addr}, 50*time.Millisecond
+	c.addStore()
+	var keys [][]byte
+	for i := 1; i < regions; i++ {
+		keys = append(keys, fmt.Append(nil, i))
+	}
+	require.Eventually(t, func() bool {
+		_, done, _ := c.pd.SplitRegions(step(t), keys)
+		return done == 100
+	}, stepLimit, 10*time.Millisecond)
+	return c
+}
+
+func (c *balancedCluster) addStore() uint64 {
+	c.cfg.DataDir = c.t.TempDir()
+	return start(c.t, c.cfg).StoreID()
+}
+
+func (c *balancedCluster) await(what string, isDone func([]client.RegionInfo) bool) {
+	c.t.Helper()
+	require.Eventually(c.t, func() bool {
+		regions, err := c.pd.ScanRegions(step(c.t), region.Range{}, 100)
+		return err == nil && len(regions) > 0 && isDone(regions)
+	}, balanceLimit, 50*time.Millisecond, what)
+}
+
+func keyOfRegion(i int) []byte { return fmt.Appendf(nil, "%d-key", i) }
+
+func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
+	c := startBalanced(t, balance.Options{Replicas: 1, MaxMergeMiB: 1, SplitMergeInterval: 2 * time.Second}, 4)
+	c.addStore()
+	kv := connect(t, c.cfg.Schedulers[0])
+	for i := range 4 {
+		require.Eventually(t, func() bool { return kv.Put(step(t), keyOfRegion(i), []byte("v")) == nil }, stepLimit, time.Millisecond)
+	}
+	c.await("one region", func(regions []client.RegionInfo) bool { return regions[0].Region.Range.Equal(region.Range{}) })
+	for i := range 4 {
+		value, _, err := kv.Get(step(t), keyOfRegion(i))
+		require.NoError(t, err)
+		assert.Equal(t, "v", string(value))
+	}
+}
+
+func TestLeadersFollowThePolicyOfAStore(t *testing.T) {
+	c := startBalanced(t, balance.Options{}, 2)
+	c.addStore()
+	id := c.addStore()
+	require.NoError(t, c.server.SetLeaderPolicy(id, cluster.GrantLeaders))
+	c.await("granted", func(r []client.RegionInfo) bool { return r[0].Leader.StoreID == id && r[1].Leader.StoreID == id })
+	require.NoError(t, c.server.SetLeaderPolicy(id, cluster.EvictLeaders))
+	c.await("evicted", func(r []client.RegionInfo) bool { return r[0].Leader.StoreID != id && r[1].Leader.StoreID != id })
+}
+
+// Two regions are too few for a move that evens out bytes or leaders. So only their heat can separate them.
+func TestHotRegionsMoveApart(t *testing.T) {
+	if !*hotFlag {
+		t.Skip("takes a minute: make placement")
+	}
+	for name, replicas := range map[string]int{"reads": 3, "writes": 1} {
+		t.Run(name, func(t *testing.T) {
+			c := startBalanced(t, balance.Options{Replicas: replicas}, 2)
+			kv, value := connect(t, c.cfg.Schedulers[0]), make([]byte, 32<<10)
+			for i := range 2 {
+				require.NoError(t, kv.Put(step(t), keyOfRegion(i), value))
+			}
+			c.addStore()
+			c.addStore()
+			c.await("different leaders", func(r []client.RegionInfo) bool {
+				for i := range 2 {
+					if name == "reads" {
+						_, _, _ = kv.Get(step(t), keyOfRegion(i))
+					} else {
+						_ = kv.Put(step(t), keyOfRegion(i), value)
+					}
+				}
+				return r[0].Leader.StoreID != r[1].Leader.StoreID
+			})
+		})
+	}
+}

@@ -1,0 +1,134 @@
+// Flows of regions: what heartbeats report, and which regions split by load.
+//
+//	a window in which a region is busy ──► a window in which its keys are sampled ──► still busy: it splits in the middle of the sample
+//
+// Then the scheduler can move one half to another store.
+
+package node
+
+import (
+	"context"
+	"time"
+
+	"tinykv/kv/raftstore"
+	"tinykv/kv/replica"
+	"tinykv/scheduler/client"
+)
+
+const (
+	// windowTicks is the time over which flows are measured: five seconds by default.
+	windowTicks = 50
+	// busyFactor is how many times more requests a busy region has than the average of the others.
+	busyFactor = 4
+)
+
+// window is the traffic of a region in a period of time. Treat it as immutable.
+type window struct {
+	term, version uint64            // at its end
+	total         raftstore.Traffic // at its end
+	flow          client.Flow       // not measured if the leader or the range has changed
+	qps           uint64
+}
+
+// next returns the window that follows w.
+func (w window) next(v *replica.View, total raftstore.Traffic, length time.Duration) window {
+	next := window{term: v.Term, version: v.Region.Epoch.Version, total: total}
+	if !w.describes(v) || total.Requests < w.total.Requests { // the peer may have been destroyed since the view
+		return next
+	}
+	rate := func(after, before uint64) uint64 { return uint64(float64(after-before) / length.Seconds()) }
+	next.qps = rate(total.Requests, w.total.Requests)
+	next.flow = client.Flow{
+		Read:     client.Rate{Bytes: rate(total.ReadBytes, w.total.ReadBytes), Keys: rate(total.ReadKeys, w.total.ReadKeys)},
+		Written:  client.Rate{Bytes: rate(total.WrittenBytes, w.total.WrittenBytes), Keys: rate(total.WrittenKeys, w.total.WrittenKeys)},
+		Measured: true,
+	}
+	return next
+}
+
+func (w window) describes(v *replica.View) bool {
+	return w.term == v.Term && w.version == v.Region.Epoch.Version
+}
+
+// windows has the last window of each region that this store leads.
+type windows map[uint64]window
+
+// busy returns the regions that have at least minQPS requests per second, and many more than the others. If all have the same load, more
+// regions would not help. With a minQPS of 0, none is busy.
+func (all windows) busy(minQPS uint64) map[uint64]bool {
+	var total uint64
+	for _, w := range all {
+		total += w.qps
+	}
+	busy := map[uint64]bool{}
+	for id, w := range all {
+		if minQPS > 0 && w.qps >= minQPS && w.qps*uint64(len(all)-1) >= busyFactor*(total-w.qps) {
+			busy[id] = true
+		}
+	}
+	return busy
+}
+
+// regionFlow implements storage.
+func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
+	if w := (*s.windows.Load())[v.Region.ID]; w.describes(v) {
+		return w.flow
+	}
+	return client.Flow{}
+}
+
+// watchFlows measures the regions that this store leads, and splits the busy ones, until ctx ends.
+func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, minQPS uint64) {
+	warnings := &repeatedWarning{log: s.membership.log}
+	sampling := map[uint64]func() []raftstore.Access{}
+	for begun := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(length):
+		}
+		views, now := s.Views(), time.Now()
+		busy := s.endWindows(views, now.Sub(begun)).busy(minQPS)
+		begun = now
+		samples := map[uint64][]raftstore.Access{}
+		for id, stop := range sampling {
+			samples[id] = stop()
+		}
+		clear(sampling)
+		for i := range views {
+			if id := views[i].Region.ID; busy[id] {
+				warnings.warn(ctx, "cannot split a busy region, will try again", s.splitByLoad(ctx, &views[i], samples[id]), "region", id)
+				sampling[id] = s.SampleKeys(id)
+			}
+		}
+	}
+}
+
+func (s *replicatedStore) endWindows(views []replica.View, length time.Duration) windows {
+	last := *s.windows.Load()
+	next := make(windows, len(last))
+	for i := range views {
+		if v := &views[i]; v.Leads() {
+			next[v.Region.ID] = last[v.Region.ID].next(v, s.Traffic(v.Region.ID), length)
+		}
+	}
+	s.windows.Store(&next)
+	return next
+}
+
+// splitByLoad splits a region if a key divides the sample of its accesses.
+func (s *replicatedStore) splitByLoad(ctx context.Context, v *replica.View, sample []raftstore.Access) error {
+	var accesses []pair
+	for _, a := range sample {
+		accesses = append(accesses, pair{cf: a.CF, key: a.Key})
+	}
+	key := divideLoad(s.membership.api, accesses)
+	if key == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, orderLimit)
+	defer cancel()
+	s.membership.log.Info("splitting a busy region", "region", v.Region.ID)
+	_, err := s.SplitRegion(ctx, s.Context(v), [][]byte{key})
+	return err
+}

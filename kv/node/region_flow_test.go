@@ -1,0 +1,70 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/mvcc"
+	"tinykv/kv/mvcc/memcomparable"
+	"tinykv/kv/raftstore"
+	"tinykv/kv/replica"
+	"tinykv/scheduler/client"
+)
+
+func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
+	first := window{}.next(&replica.View{Term: 1}, raftstore.Traffic{ReadBytes: 100}, time.Second)
+	assert.Zero(t, first.flow)
+	total := raftstore.Traffic{ReadBytes: 180, ReadKeys: 6, WrittenBytes: 40, WrittenKeys: 2}
+	assert.Equal(t, client.Flow{Read: client.Rate{Bytes: 40, Keys: 3}, Written: client.Rate{Bytes: 20, Keys: 1}, Measured: true},
+		first.next(&replica.View{Term: 1}, total, 2*time.Second).flow)
+	assert.Zero(t, first.next(&replica.View{Term: 3}, total, time.Second).flow)
+}
+
+func TestBusyRegionHasManyMoreRequestsThanOthers(t *testing.T) {
+	uneven := windows{1: {qps: 900}, 2: {qps: 200}, 3: {qps: 100}}
+	assert.Equal(t, map[uint64]bool{1: true}, uneven.busy(100))
+	assert.Empty(t, uneven.busy(1000), "below the limit")
+	assert.Empty(t, uneven.busy(0), "turned off")
+	assert.Empty(t, windows{1: {qps: 900}, 2: {qps: 800}}.busy(100), "even")
+}
+
+func TestLoadIsDividedInTheMiddle(t *testing.T) {
+	for keys, want := range map[string]string{
+		"adbccbda": "c", "aazbabza": "b", "": "",
+		"mmmmmmmm": "", // one hot key
+		"abcdefgh": "", // all future accesses would go to the right part
+	} {
+		var accesses []pair
+		for _, key := range []byte(keys) {
+			accesses = append(accesses, pair{cf: engine.Raw, key: []byte{key}})
+		}
+		assert.Equal(t, want, string(divideLoad(client.RawAPI, accesses)), keys)
+	}
+}
+
+func TestSplitByLoadKeepsVersionsTogether(t *testing.T) {
+	var accesses []pair
+	for i, key := range []byte("aaabaaab") {
+		accesses = append(accesses, pair{cf: engine.Write, key: mvcc.Key(memcomparable.Encode([]byte{key})).At(uint64(i % 4))})
+	}
+	assert.Equal(t, memcomparable.Encode([]byte("b")), divideLoad(client.TxnAPI, accesses))
+}
+
+func TestBusyRegionSplits(t *testing.T) {
+	cfg := config(t)
+	cfg.Schedulers, cfg.RegionSplitQPS = []string{startScheduler(t)}, 1
+	n := start(t, cfg)
+	kv := connect(t, n.SchedulerAddr())
+	require.Eventually(t, func() bool {
+		for i := range 2 {
+			_, _, err := kv.Get(step(t), fmt.Append(nil, i))
+			assert.NoError(t, err)
+		}
+		return len(statusOf(t, n).Regions) == 2
+	}, stepLimit, 20*time.Millisecond)
+}

@@ -1,0 +1,147 @@
+// Traffic: how much clients read and write in each region, and at which keys. A request costs a few atomic additions. Keys are sampled only on
+// demand.
+
+package raftstore
+
+import (
+	"bytes"
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"tinykv/kv/engine"
+)
+
+// sampleSize is how many keys a sample has at most.
+const sampleSize = 128
+
+// Traffic is what clients have done in a region through this store. The numbers grow as long as the store has a peer of the region.
+type Traffic struct {
+	Requests                  uint64 // snapshots and writes
+	ReadBytes, ReadKeys       uint64
+	WrittenBytes, WrittenKeys uint64
+}
+
+// Traffic returns the traffic of a region; zero if this store has no peer of it.
+func (s *RaftStore) Traffic(regionID uint64) Traffic {
+	m := s.views.meter(regionID)
+	return Traffic{m.requests.Load(), m.readBytes.Load(), m.readKeys.Load(), m.writtenBytes.Load(), m.writtenKeys.Load()}
+}
+
+// Access is a key that a request has read or written.
+type Access struct {
+	CF     engine.CF
+	Key    []byte
+	number uint64 // in the order of time
+}
+
+// SampleKeys starts to sample the accesses to a region. The function that it returns ends that, and returns the sample, oldest first. A region
+// has one sample at a time.
+func (s *RaftStore) SampleKeys(regionID uint64) (stop func() []Access) {
+	m, r := s.views.meter(regionID), &reservoir{}
+	m.sample.Store(r)
+	return func() []Access {
+		m.sample.CompareAndSwap(r, nil)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return slices.SortedFunc(slices.Values(r.kept), func(a, b Access) int { return cmp.Compare(a.number, b.number) })
+	}
+}
+
+// reservoir keeps each of any number of accesses with the same probability (Vitter's algorithm R).
+type reservoir struct {
+	offered atomic.Uint64
+
+	mu   sync.Mutex // guards kept
+	kept []Access
+}
+
+func (r *reservoir) offer(cf engine.CF, key []byte) {
+	n := r.offered.Add(1)
+	i := rand.Uint64N(n)
+	if i >= sampleSize {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := (Access{cf, bytes.Clone(key), n}); len(r.kept) < sampleSize {
+		r.kept = append(r.kept, a)
+	} else {
+		r.kept[i] = a
+	}
+}
+
+// meter counts the traffic of a region.
+type meter struct {
+	requests, readBytes, readKeys, writtenBytes, writtenKeys atomic.Uint64
+
+	sample atomic.Pointer[reservoir] // usually nil
+}
+
+// meter returns the meter of a region, or an unused one if this store has no peer of it.
+func (v *views) meter(regionID uint64) *meter {
+	if c := v.cell(regionID); c != nil {
+		return &c.meter
+	}
+	return &meter{}
+}
+
+func (m *meter) wrote(b *engine.Batch) {
+	m.requests.Add(1)
+	m.writtenBytes.Add(uint64(b.Size() - b.Len()*engine.OpOverhead))
+	m.writtenKeys.Add(uint64(b.Len()))
+	if r := m.sample.Load(); r != nil {
+		for op := range b.Ops() {
+			r.offer(op.CF, op.Key)
+		}
+	}
+}
+
+func (m *meter) read(cf engine.CF, key, value []byte) {
+	m.readBytes.Add(uint64(len(key) + len(value)))
+	m.readKeys.Add(1)
+	if r := m.sample.Load(); r != nil {
+		r.offer(cf, key)
+	}
+}
+
+// metered makes the snapshot of a region count its reads.
+func (s *RaftStore) metered(snap engine.Snapshot) engine.Snapshot {
+	if r, ok := snap.(*regionSnapshot); ok {
+		r.meter = s.views.meter(r.region.ID)
+		r.meter.requests.Add(1)
+	}
+	return snap
+}
+
+// meteredIterator counts the pairs whose values are read. Only the first one can enter a sample, so a long scan weighs as much as a get there.
+type meteredIterator struct {
+	engine.Iterator
+	meter       *meter
+	cf          engine.CF
+	started     bool
+	bytes, keys uint64 // that the meter has not counted yet
+}
+
+// Value implements engine.Iterator.
+func (it *meteredIterator) Value() []byte {
+	value := it.Iterator.Value()
+	if it.started {
+		it.bytes += uint64(len(it.Key()) + len(value))
+		it.keys++
+	} else {
+		it.started = true
+		it.meter.read(it.cf, it.Key(), value)
+	}
+	return value
+}
+
+// Close implements engine.Iterator.
+func (it *meteredIterator) Close() error {
+	it.meter.readBytes.Add(it.bytes)
+	it.meter.readKeys.Add(it.keys)
+	it.bytes, it.keys = 0, 0
+	return it.Iterator.Close()
+}

@@ -1,0 +1,49 @@
+package raftstore
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+)
+
+func TestTrafficCountsWritesGetsAndScans(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		n := c.leader(1, 2, 3)
+		before := n.store.Traffic(regionID).Requests
+		require.NoError(c, n.write("a", "1"))
+		require.NoError(c, n.write("b", "234"))
+		n.assertValue("a", "1")
+		snap, err := n.store.Snapshot(c.Context(), n.rc())
+		require.NoError(c, err)
+		defer snap.Close()
+		it, err := snap.Iterator(engine.Default, engine.IterOptions{})
+		require.NoError(c, err)
+		for ok := it.First(); ok; ok = it.Next() {
+			it.Value()
+		}
+		require.NoError(c, it.Close())
+		assert.Equal(c, Traffic{Requests: before + 4, ReadBytes: 8, ReadKeys: 3, WrittenBytes: 6, WrittenKeys: 2}, n.store.Traffic(regionID))
+	})
+}
+
+func TestSampleCoversAllAccessesInOrder(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		n := c.leader(1, 2, 3)
+		stop := n.store.SampleKeys(regionID)
+		for i := range 2000 {
+			n.store.views.meter(regionID).read(engine.Default, fmt.Appendf(nil, "%04d", i), nil)
+		}
+		var keys []string
+		for _, a := range stop() {
+			keys = append(keys, string(a.Key))
+		}
+		require.Len(c, keys, sampleSize)
+		assert.IsIncreasing(c, keys)
+		assert.Less(c, keys[0], "0500")
+		assert.Greater(c, keys[sampleSize-1], "1500")
+	})
+}
