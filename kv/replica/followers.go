@@ -34,7 +34,7 @@ func (r *Replica) tickFollowers() {
 	if f.ticks%r.cfg.Raft.ElectionTicks == 0 || len(f.pending) > 0 {
 		f.pending = nil
 		for _, p := range r.node.Status().Progress {
-			if p.Snapshot != 0 || p.Next <= r.compact.truncated.Index {
+			if p.Snapshot != 0 || p.Match != 0 && p.Match < r.compact.truncated.Index { // a Match of 0 is unknown
 				f.pending = append(f.pending, p.ID)
 			}
 		}
