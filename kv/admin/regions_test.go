@@ -115,31 +115,31 @@ func step(t *testing.T) context.Context {
 
 func TestMoveOfTheLeaderAddsTransfersAndRemoves(t *testing.T) {
 	c := newTestCluster(t)
-	require.NoError(t, Regions{c}.Move(step(t), 7, 1, 4))
+	require.NoError(t, Regions{Scheduler: c}.Move(step(t), 7, 1, 4))
 	assert.Equal(t, []string{"/peers/add 4", "/leader 4", "/peers/remove 1"}, c.commands)
 	assert.GreaterOrEqual(t, c.asked, 3*len(c.servers), "the new replica has a vote before it is to lead")
 }
 
 func TestImpossibleMovesAreRefused(t *testing.T) {
 	c := newTestCluster(t)
-	assert.ErrorContains(t, Regions{c}.Move(step(t), 7, 4, 1), "no replica on store 4")
-	assert.ErrorContains(t, Regions{c}.Move(step(t), 7, 1, 2), "has a replica on store 2 already")
-	assert.ErrorContains(t, Regions{c}.Move(step(t), 8, 1, 4), "no region 8")
+	assert.ErrorContains(t, Regions{Scheduler: c}.Move(step(t), 7, 4, 1), "no replica on store 4")
+	assert.ErrorContains(t, Regions{Scheduler: c}.Move(step(t), 7, 1, 2), "has a replica on store 2 already")
+	assert.ErrorContains(t, Regions{Scheduler: c}.Move(step(t), 8, 1, 4), "no region 8")
 	assert.Empty(t, c.commands)
 }
 
 func TestCommandFollowsTheLeader(t *testing.T) {
 	c := newTestCluster(t)
 	c.leader = 2 // the scheduler learns it late
-	require.NoError(t, Regions{c}.RemovePeer(step(t), 7, 3))
+	require.NoError(t, Regions{Scheduler: c}.RemovePeer(step(t), 7, 3))
 	assert.Equal(t, []string{"/peers/remove 3"}, c.commands)
-	assert.EqualError(t, Regions{c}.RemovePeer(step(t), 7, 2), "store 2: it leads")
+	assert.EqualError(t, Regions{Scheduler: c}.RemovePeer(step(t), 7, 2), "store 2: it leads")
 }
 
 func TestStatusComesFromTheLeaders(t *testing.T) {
 	c := newTestCluster(t)
 	c.servers[3].Close() // is left out
-	regions, err := Regions{c}.Status(step(t))
+	regions, err := Regions{Scheduler: c}.Status(step(t))
 	require.NoError(t, err)
 	require.Len(t, regions, 1)
 	assert.Equal(t, uint64(1), regions[7].Size)

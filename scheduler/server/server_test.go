@@ -349,7 +349,7 @@ func TestURLsThatClientsCannotUseAreRefused(t *testing.T) {
 	require.NoError(t, server.CheckURL(url))
 	for _, u := range []string{
 		"", "127.0.0.1:2379", "http://127.0.0.1", "http://127.0.0.1:0", "http://:2379", "http://0.0.0.0:2379", "http://[::]:2379",
-		"https://127.0.0.1:2379",
+		"ftp://127.0.0.1:2379",
 	} {
 		assert.ErrorContains(t, server.CheckURL(u), "advertise", u)
 	}
