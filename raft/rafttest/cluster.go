@@ -12,13 +12,13 @@ import (
 
 // Options configure a run. Zero fields have defaults. The seed determines everything else.
 type Options struct {
-	Nodes  int   // founding voters; default 3
-	Spares int   // further nodes; with any, the configuration changes
+	Nodes  int   // initial voters; default 3
+	Spares int   // nodes that can join later; if not 0, the run includes membership changes
 	Ticks  int64 // length of the phase with faults; default 400
 
-	Config raft.Config // switches of all nodes
+	Config raft.Config // Raft options, the same for all nodes
 
-	NoFaults bool // only delays
+	NoFaults bool // messages are delayed, but nothing fails
 	// PartialNetwork cuts random links, each direction on its own, in the phase after the faults. Clients must then
 	// make progress while some node can be elected. It needs a fixed configuration (Spares 0).
 	PartialNetwork bool
@@ -91,7 +91,7 @@ type Cluster struct {
 
 	faults     bool
 	leasePhase int    // of BiasLeases
-	crashes    uint32 // probability of a crash between two effects, in 2^-32
+	crashes    uint32 // probability of a crash between two effects, in units of 2^-32
 
 	recovering                      bool
 	acksAtRecovery, readsAtRecovery int // progress of the clients when the faults ended
@@ -325,8 +325,8 @@ func (c *Cluster) livenessPhase() {
 	c.runUntilProgress()
 }
 
-// runUntilProgress runs until the clients have made progress since the recovery began. It fails if that takes more than
-// Options.LivenessTicks in which a leader could be elected.
+// runUntilProgress runs until the clients have made progress since the recovery began. It fails if some node has been
+// electable for Options.LivenessTicks without that progress.
 func (c *Cluster) runUntilProgress() {
 	limit := c.opts.LivenessTicks * tickMicros
 	begin, electableSince := c.now, c.now

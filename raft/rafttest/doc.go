@@ -27,9 +27,9 @@
 //
 // # Traces
 //
-// A run is a list of decisions (decision.go): node 2 ticks, the newest App from 1 to 3 arrives, node 3 crashes after
-// the second effect of that. A trace is this list as text (trace.go). It can be read, shortened and edited, and
-// replayed on changed code as far as its decisions still apply. When a seed fails, RunSeeds writes the trace to a file.
+// A run is a list of decisions (decision.go): node 2 ticks, the newest append from 1 to 3 arrives, node 3 crashes while
+// it handles that message. A trace is this list as text (trace.go), which you can shorten and edit. It also replays on
+// changed code, as far as its decisions still apply. When a seed fails, RunSeeds writes the trace to a file.
 //
 // Scripts (script.go) are short tests in the protocol's notation, with the expected output next to the commands.
 package rafttest
