@@ -54,7 +54,8 @@ func (k Key) appendAt(b []byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
 }
 
-// splitVersion undoes Key.At. The key is a part of stored, not a copy. Error: engine.ErrCorrupt.
+// splitVersion undoes Key.At. The key is a part of stored, not a copy, and its encoding is not checked. Error: engine.ErrCorrupt,
+// unless stored is longer than a timestamp.
 func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 	end := len(stored) - timestampSize
 	if end <= 0 {
@@ -77,7 +78,7 @@ func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
 	return nil, false
 }
 
-// hasVersion reports whether stored is k.At(ts) for some timestamp. It may be nil, or belong to another key.
+// hasVersion reports whether stored is k.At(ts) for some timestamp. stored may be nil, or belong to another key.
 func (k Key) hasVersion(stored []byte) bool {
 	return len(stored) == len(k)+timestampSize && bytes.HasPrefix(stored, k)
 }

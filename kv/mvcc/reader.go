@@ -39,8 +39,8 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of a key at or below ts, of any kind. The record of a rollback is one, too.
-// Errors: those of the snapshot, engine.ErrCorrupt.
+// Newest returns the newest write record of a key at or below ts, of any kind, rollbacks included. All reads share one iterator:
+// see Reader.iterator. Errors: those of the snapshot, engine.ErrCorrupt.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -53,8 +53,8 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest put or delete of a key at or below ts. It doesn't step over records that say where the last change
-// is. Errors: those of the snapshot, engine.ErrCorrupt.
+// Change returns the newest put or delete of a key at or below ts. If a lock or rollback record has a known LastChange, the
+// records between it and that change cost no moves of the iterator. Errors: those of the snapshot, engine.ErrCorrupt.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -69,8 +69,9 @@ func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err er
 	}
 }
 
-// before returns the timestamp from which to look for the last change before a lock or rollback record, or false if there is
-// none. It is always below the record: a client that breaks the protocol must not send readers round in a circle.
+// before returns the highest timestamp at which the last put or delete below v can be, or false if there can be none. v is a lock
+// or rollback record. The result is always below v.CommitTS, so that every read ends: a LastChange that is not below it counts as
+// unknown.
 func (v Version) before() (ts uint64, more bool) {
 	if v.LastChange.known() && v.LastChange.CommitTS < v.CommitTS {
 		return v.LastChange.CommitTS, v.LastChange.CommitTS > 0
@@ -97,8 +98,9 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	return value, err
 }
 
-// LastChange returns what a lock or rollback record at ts has to say about the last change. The key must not get a version below
-// ts afterwards. Errors: those of the snapshot, engine.ErrCorrupt.
+// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is that of the newest put or delete at
+// or below ts, or 0 if there is none. Records is an estimate of at least 1. The result holds only if the key gets no version
+// below ts afterwards. Errors: those of the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)
 	switch {
@@ -131,6 +133,8 @@ const (
 // Outcome returns how the transaction with this start timestamp ended on a key, and for Committed the commit timestamp. It looks
 // at write records only: a transaction whose outcome is Unknown may have a lock on the key.
 // Errors: those of the snapshot, engine.ErrCorrupt.
+//
+// Records that are older than startTS, or newer than the transaction's own record, cost no moves of the iterator.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {

@@ -72,11 +72,11 @@ func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 
 // createPeer creates the peer that a message is for. Errors: a RefusedError with reason
 //
-//   - StalePeer: the region still has a peer here, or the log of a destroyed one (destroyed); or this peer, or one with a higher id,
+//   - StalePeer: the region still has a peer here, or the log of a destroyed one (logGCPending); or this peer, or one with a higher id,
 //     was removed (tombstones);
 //   - UnknownRegion: the message can't create a peer (isInitialMessage);
 //   - SplitPending: a split will create the peer, or must make room for it (checkSplitPending);
-//   - TooMany: a limit is reached (Limits.MaxPeers, Limits.MaxUninitialized);
+//   - TooMany: a limit is reached (Limits.MaxPeers; Limits.MaxUninitialized, see countUninitialized);
 //
 // and those of the log.
 func (s *Store) createPeer(msg *replica.Message) (*peer, error) {

@@ -15,7 +15,7 @@ import (
 //
 // It may arrive again: keys on which the transaction is committed stay as they are.
 //
-// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless startTS < commitTS;
+// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless 0 < startTS < commitTS <= MaxTimestamp;
 // ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
 func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
@@ -40,7 +40,9 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 // committed on it.
 //
 // The commit timestamp of an async commit isn't from the scheduler, so another transaction may have started at it. If that one was
-// rolled back on the key, the new record stands for its rollback, too: see mvcc.Write. Errors: those of Commit.
+// rolled back on the key, the new record replaces its rollback record, and has OverlappedRollback set.
+//
+// Errors: TxnLockNotFoundError, CommitTSExpiredError; those of the reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

@@ -50,12 +50,15 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether the lock on key hides what the read must return. It does not if the transaction changes nothing
-// (KindLock, KindPessimistic), if it will commit above read.TS, for which StartTS and MinCommitTS are lower limits, or if it is
-// in read.Resolved.
+// blockedBy reports whether the lock on key hides what the read must return. Every lock does, except in these cases:
 //
-// A read of Latest may ignore the lock of a primary: the transaction was not committed when the read began. This is not true for
-// AsyncCommit, where the lock of the primary doesn't decide.
+//   - The read has IgnoreLocks, or the transaction is in read.Resolved.
+//   - The lock changes no value: KindLock, KindPessimistic.
+//   - The lock's StartTS or MinCommitTS is above read.TS. An equal one still blocks the read, as in TiKV.
+//   - The read is at Latest, key is the primary, and the lock is not of an async commit. Then the transaction was not committed
+//     when the read began.
+//
+// The lock of a transaction in read.Committed blocks, too: valueOfLock returns its value.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
 	case read.IgnoreLocks,

@@ -14,7 +14,7 @@ func TestPessimisticLocks(t *testing.T) {
 			get 30 a              -> KeyIsLocked(10)
 			commit 10 15 a b      -> ok
 			lock 12 14 a          -> WriteConflict(PessimisticRetry, 15)
-			lock 20 19 a          -> bad timestamp: transaction 20 can't lock keys as of 19
+			lock 20 19 a          -> ErrBadTimestamp
 			lock 20 25 a          -> exists`,
 		"an older transaction locks the newest version": `
 			prewrite 20 a=1       -> ok

@@ -76,6 +76,9 @@ type Prewritten struct {
 //
 // Errors, which leave no batch: WriteConflictError, AlreadyExistError, PessimisticLockNotFoundError, AssertionFailedError; those of
 // invalid requests; those of the snapshot.
+//
+// PrewriteRequest.check finds invalid requests, and prewriteKey decides about one key. PrewriteRequest.write builds the result
+// and the batch. PrewriteRequest.repeated is the result for a transaction that is committed already.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err
@@ -152,15 +155,14 @@ func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target,
 	return t, err
 }
 
-// checkHistory reports why the transaction can't write an unlocked key.
+// checkHistory returns nil if the transaction may write an unlocked key. Otherwise it returns the first error that applies:
 //
-//   - Another transaction has committed the key above req.StartTS, or has been rolled back there. Then this transaction has
-//     read an old version, if it has read the key, and the error is a WriteConflictError. A pessimistic transaction decides by
-//     itself: see conflictError.
-//   - The transaction itself was rolled back on the key. Its rollback record is there to stop a late prewrite.
-//   - OpInsert and OpCheckNotExists: the key has a value.
+//   - The transaction itself has ended on the key: the error of unlessCommitted.
+//   - The key has a write record of any kind above req.StartTS: the error of conflictError for the newest one. That may be nil
+//     for a pessimistic transaction.
+//   - The key has a value, and the mutation forbids that (mustNotExist): AlreadyExistError.
 //
-// Errors: WriteConflictError, AlreadyExistError, CommittedError; those of the reader.
+// Errors: also those of the reader.
 func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	newest, found, err := reader.Newest(t.key, Latest)
 	if err != nil {
@@ -197,8 +199,9 @@ func (req *PrewriteRequest) mustNotExist(m Mutation) bool {
 	return (m.Op == OpInsert || m.Op == OpCheckNotExists) && (req.ForUpdateTS == 0 || m.Check == CheckConflict)
 }
 
-// unlessCommitted returns err, unless the transaction has already ended on the key: then it returns CommittedError, or
-// WriteConflictError with SelfRolledBack.
+// unlessCommitted returns err, which may be nil, unless the transaction has already ended on the key. After a commit it returns
+// CommittedError. After a rollback it returns WriteConflictError with SelfRolledBack; ConflictStartTS and ConflictCommitTS are
+// those of the rollback record, req.StartTS. Errors: also those of the reader.
 func (req *PrewriteRequest) unlessCommitted(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {

@@ -6,6 +6,8 @@
 package txn
 
 import (
+	"fmt"
+
 	"tinykv/kv/engine"
 	"tinykv/kv/mvcc"
 )
@@ -65,9 +67,12 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns the batch that ends transactions on those of the keys that they have locked. ended has the commit timestamp
-// of each transaction by its start timestamp, 0 if it was rolled back. Other locks stay, so it may arrive again. Errors, which
-// leave no batch: those of Commit and Rollback.
+// Resolve returns the batch that commits or rolls back the locks on keys. ended maps the start timestamp of a transaction to its
+// commit timestamp, or to 0 if it was rolled back. Keys without a lock of these transactions are skipped, so the request may
+// arrive again.
+//
+// Errors, which leave no batch: ErrBadTimestamp, if a lock would be committed at or below its start or above MaxTimestamp; those
+// of commitKey and rollbackKey.
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -85,6 +90,8 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 		case !known:
 		case commitTS == 0:
 			err = rollbackKey(reader, batch, key, lock.StartTS)
+		case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
+			err = fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
 		default:
 			err = commitKey(reader, batch, key, lock.StartTS, commitTS)
 		}

@@ -51,8 +51,8 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 
 // rollbackKey adds the rollback of one key to the batch.
 //
-//   - The transaction's lock goes, and with it its value, if that is in the default column family.
-//   - A rollback record at startTS stays, also without a lock: the prewrite may still be on its way.
+//   - The transaction's lock and its value are removed (removeLock). The lock of another transaction stays.
+//   - The key gets a rollback record at startTS, even if it has no lock: the prewrite may still be on its way.
 //   - A key on which the transaction was rolled back stays as it is.
 //
 // Error: CommittedError, if the transaction is committed on the key; those of the reader.
@@ -86,11 +86,11 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 	}
 }
 
-// recordRollback writes the rollback record of a transaction. If another transaction has committed the key at startTS, its
-// write record stands for both.
+// recordRollback adds the rollback record of a transaction to the batch, with its LastChange. If another transaction has
+// committed the key at startTS, that record stays, and gets OverlappedRollback instead.
 //
-// lockedByOther says that another transaction has a lock on the key. It may commit below startTS, so the record can't say where
-// the last change is.
+// lockedByOther says that another transaction has a lock on the key. That one may still commit below startTS, so LastChange must
+// stay unknown. Errors: those of the reader.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
 	if err != nil || found && other.Kind == mvcc.KindRollback {

@@ -75,14 +75,16 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// statusOfLock returns the status of a transaction that has locked its primary, and adds to the batch what the caller changes:
+// statusOfLock is CheckStatus for a transaction that has a lock on req.Primary. It adds its changes to the batch. If the lock
+// stays, the status contains it. The first case that applies decides:
 //
-//   - With VerifyIsPrimary, and if the lock names another primary, the error is PrimaryMismatchError.
-//   - An async commit stays as it is, unless ForceSyncCommit.
-//   - If the lock has expired, the transaction is rolled back. If the caller has met a pessimistic lock, and this is one, too, only the
-//     lock goes, since the transaction may still go on.
-//   - A MinCommitTS that isn't 0 rises above CallerStartTS. If it is above that, now or before, the action is MinCommitTSPushed. A caller
-//     that reads Latest passes the lock without a change, with the same action.
+//   - VerifyIsPrimary is set, and the lock names another primary: PrimaryMismatchError.
+//   - The lock is of an async commit, and ForceSyncCommit is not set: NoAction.
+//   - The lock has expired: TTLExpireRollback. If it is pessimistic and ResolvingPessimisticLock is set, the lock is removed
+//     without a rollback record: TTLExpirePessimisticRollback.
+//   - The caller reads at Latest: MinCommitTSPushed, without a change.
+//   - The caller writes (CallerStartTS is 0), or the lock's MinCommitTS is 0: NoAction.
+//   - Otherwise MinCommitTSPushed: MinCommitTS rises above CallerStartTS, unless it is there already.
 func statusOfLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	key := mvcc.NewKey(req.Primary)
 	switch {
@@ -109,9 +111,13 @@ func statusOfLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, l
 	return Status{Lock: lock}, nil
 }
 
-// statusWithoutLock returns the status of a transaction that hasn't locked its primary, and adds to the batch what the caller changes. If
-// the primary doesn't know the transaction, its prewrite may still come. With RollbackIfNotExist it must not: the transaction is rolled
-// back, except when the caller has met a pessimistic lock, which protects no value. Otherwise the error is TxnNotFoundError.
+// statusWithoutLock is CheckStatus for a transaction that has no lock on req.Primary. It adds its changes to the batch. If the
+// transaction has ended there, the status says how, with NoAction. Otherwise its prewrite may still arrive, and the request
+// decides:
+//
+//   - Without RollbackIfNotExist: TxnNotFoundError.
+//   - With it: LockNotExistRollback, and the late prewrite will fail.
+//   - With it and ResolvingPessimisticLock: LockNotExistDoNothing, since a pessimistic lock holds no value.
 func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
 	outcome, commitTS, err := reader.Outcome(mvcc.NewKey(req.Primary), req.StartTS)
 	switch {

@@ -90,8 +90,11 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
 	names := namesOf(stubs.Over(p.Reference))
+	removed := removedHelpers(p.Reference, stubs, s)
 	for _, w := range words {
-		if problem := names.unknown(w.text); problem != "" {
+		if removed[w.text[strings.LastIndex(w.text, ".")+1:]] {
+			report(w.line, "names the helper %s, which the starter leaves out: name it in a contract to keep it", w.text)
+		} else if problem := names.unknown(w.text); problem != "" {
 			report(w.line, "%s", problem)
 		}
 	}
@@ -112,6 +115,19 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 		}
 	}
 	return problems, nil
+}
+
+// removedHelpers returns the names of the functions that the stage's files have in the reference, but not in the starter.
+func removedHelpers(reference, stubs overlay.Files, s course.Stage) map[string]bool {
+	before, after := overlay.Files{}, overlay.Files{}
+	for _, file := range s.Files() {
+		before[file], after[file] = reference[file], stubs[file]
+	}
+	removed := namesOf(before).all
+	for name := range namesOf(after).all {
+		delete(removed, name)
+	}
+	return removed
 }
 
 // sameMethod reports whether a name such as "(*snapshot).Get" or "badger.Open" is that of the function in the table.

@@ -134,6 +134,11 @@ var breakages = map[string]breakage{
 			`marked "fail"`,
 		},
 	},
+	"a handout that names a removed helper": {
+		check: "handout", stage: "1a",
+		edits: []overlay.Edit{{File: addText, Old: "`a.Add`", New: "`a.Add`, `pad`"}},
+		want:  []string{"names the helper pad"},
+	},
 	"a handout that does not name a function": {
 		check: "handout", stage: "1b",
 		edits: []overlay.Edit{{File: doubleText, Old: "`Double()`", New: "it"}},

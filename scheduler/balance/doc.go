@@ -17,7 +17,7 @@
 //  2. the pairs of replicas that share a failure domain, by the labels of their stores
 //  3. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally full
 //
-// Each move makes the first number smaller that it changes. So while no store or region changes, no sequence of moves leads back to an earlier
+// Each move lowers one number and raises none before it. So while no store or region changes, no sequence of moves leads back to an earlier
 // placement, and the moves come to an end. Leaders are balanced in the same way, by their number.
 //
 // Invariants:

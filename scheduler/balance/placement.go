@@ -12,16 +12,17 @@ import (
 // tolerance is the difference in load that is left alone. Without it, replicas would follow each small change of their sizes.
 const tolerance = 0.02
 
-// check returns the operator that a region needs most, or nil. In this order:
+// check returns the operator that a region needs most, or nil. A region whose leader hasn't reported (Term is 0) or doesn't
+// respond gets none. The needs, the most urgent one first:
 //
-//   - A region whose leader doesn't respond needs none: the leader could not execute it.
-//   - A learner that was left behind is promoted, or removed from a lost store.
+//   - A learner that an earlier operator has left is promoted, or removed if its store is lost.
 //   - An extra replica is removed.
 //   - A missing replica is added (lacksReplica).
 //   - A replica moves to a better store (bestMove).
-//   - The leadership moves to a store that leads at least two regions less.
+//   - The leadership moves, if the old store still leads more regions than the new one afterwards, by more than tolerance.
 //
-// A region that is not settled gets only what it lacks: missing replicas, also in the place of lost ones, and votes for learners.
+// settled is false for a minute after a change that the balancer has not ordered. Then check only handles learners, adds missing
+// replicas, and moves replicas off lost stores.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -75,8 +76,11 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < possible-1+possible%2
 }
 
-// operator returns the steps that add a replica on a store, if to is not nil, and then remove another, if from is not nil. A leader gives up the
-// leadership before it is removed. If no other replica could lead, the result is nil.
+// operator returns an operator that gives the region a voter on to, and then removes its replica on from. Either store may be
+// nil. The exported fields of the operator are set; reason is free text for the log.
+//
+// A new replica begins as a learner. A leader transfers the leadership before it is removed. If no other replica can lead, the
+// result is nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {
@@ -96,8 +100,9 @@ func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *stor
 	return o
 }
 
-// nextLeader returns the store with the fewest leaders that could lead a region instead of the present leader: one with a voter that responds and
-// has the data, or added. It returns nil if there is none. The region has no learners.
+// nextLeader returns the store with the fewest leaders among those that can take over the leadership of a region, or nil. A
+// follower's store can if it responds and isn't lost, and if the follower is neither in r.Pending nor in r.Down. So can added,
+// which is nil or a store that is about to get a voter. The region has no learners.
 func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	next := added
 	for _, p := range r.Region.Peers {
@@ -113,17 +118,21 @@ func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 // gain is how much a move improves a placement. The first field that is not zero decides.
 type gain struct {
 	rescued  int     // 1: the replica leaves a lost store
-	isolated int     // it shares so much less of its location with the others
-	balanced float64 // difference between the loads of the stores
+	isolated int     // by how much the result of shared falls for the replica
+	balanced float64 // load of the old store minus load of the new one
 }
 
 func (g gain) compare(o gain) int {
 	return cmp.Or(cmp.Compare(g.rescued, o.rescued), cmp.Compare(g.isolated, o.isolated), cmp.Compare(g.balanced, o.balanced))
 }
 
-// bestMove returns the move of a replica that improves the placement most, as gain compares moves, and says why. to is nil if none does. A move
-// must leave a lost store, or share less of its location with the other replicas, or, with the same location, make the disks more even
-// (staysFuller). A store that doesn't accept replicas, has one, or receives addLimit of them is no target.
+// bestMove returns the allowed move with the greatest gain (gain.compare), and a reason for the log. to is nil if no move is
+// allowed. peers are the stores of the region's replicas. The possible targets are those of bestTarget. A move is allowed in
+// three cases:
+//
+//   - from is lost.
+//   - to shares less of its location with the other replicas than from does ([shared]).
+//   - Both share equally much, the disks get more even (staysFuller), and from responds. A silent store may come back.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
 	for _, f := range peers {
@@ -155,8 +164,8 @@ func staysFuller(from, to *store, cost int64) bool {
 	return float64(from.bytes-cost)/float64(from.capacity) > float64(to.bytes+cost)/float64(to.capacity)*(1+tolerance)
 }
 
-// bestTarget returns the best store for another replica, or nil: the one that shares least of its location with the peers, and of these the
-// emptiest. A store that doesn't accept replicas, has one, or receives addLimit of them is none.
+// bestTarget returns the best store for another replica, or nil. A possible target accepts replicas, is not among peers, and is
+// receiving fewer than addLimit replicas. The best one shares the least of its location with peers; the lower load breaks a tie.
 func (all *stores) bestTarget(peers []*store) (best *store) {
 	for _, s := range all.accepting {
 		if s.adding >= all.addLimit || slices.Contains(peers, s) {

@@ -21,8 +21,8 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update replaces a region by a reported one, or returns why the heartbeat is stale or invalid. The rule is on the
-// package's page.
+// update applies a heartbeat to the view, and returns what has changed. For a region that was not in the view, both the epoch and
+// the leader count as new. Errors, which leave the view unchanged: those of checkStale and regions.overlaps.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -44,9 +44,10 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	return result, nil
 }
 
-// checkStale refuses a heartbeat that is older than the known state of the region, or contradicts it. It is older (ErrStale) if a number of its
-// epoch is smaller, or if the epoch is the same and the term smaller. It contradicts (ErrInvalid) if the version is the same and the range isn't,
-// or the conf version is the same and the peers aren't.
+// checkStale compares a heartbeat with the known state of the same region. It returns the first error that applies, or nil:
+//
+//   - ErrStale: a number of its epoch is smaller, or the epoch is the same and the term is smaller.
+//   - ErrInvalid: it has the same Version but another range, or the same ConfVer but another set of peers (samePeers).
 func checkStale(info, old RegionInfo) error {
 	r, o := info.Region, old.Region
 	switch {
@@ -87,8 +88,8 @@ func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// put replaces old, which may be nil, and all regions that info overlaps: in ordered, in byID and in the loads. Usually the range is the same.
-// Then nothing but the record and the loads changes.
+// put stores info in ordered, byID and loads. It replaces old, which is the previous record of the same region or nil, and all
+// regions that info overlaps. Most heartbeats don't change the range, and should not move the elements of ordered.
 func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.addLoad(&info, 1)
 	if old != nil {
@@ -111,7 +112,8 @@ func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.byID[info.Region.ID] = &info
 }
 
-// addLoad adds a region to the loads of its stores, or removes it if sign is -1.
+// addLoad adds a region to the load of each store that has a peer of it, learners included. sign is 1, or -1 to subtract the
+// region.
 func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	for _, p := range info.Region.Peers {
 		l := rs.loads[p.StoreID]
@@ -124,7 +126,8 @@ func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	}
 }
 
-// overlapping returns the bounds, in ordered, of the regions that overlap r.
+// overlapping returns bounds such that ordered[from:to] are the regions that overlap r. If there are none, both are the index at
+// which a region with this range belongs.
 func (rs *regions) overlapping(r region.Range) (from, to int) {
 	from = rs.firstEndingAfter(r.Start)
 	to = from

@@ -28,7 +28,7 @@ type Cluster interface {
 	Scan(ctx context.Context, options txn.ScanOptions, read txn.Read) (Page, error)
 
 	// Prewrite locks the keys of all mutations. The request's Secondaries are for the part with the primary, and OnePC is ignored
-	// if there are several parts.
+	// if there are several parts. The result is valid after an error, too: other parts may have locked their keys.
 	Prewrite(ctx context.Context, req txn.PrewriteRequest) (Prewritten, error)
 	// CommitPrimary commits the first key, and with it those of the others that the same request can reach. It returns the rest.
 	// Error: also ErrUndetermined.
@@ -63,7 +63,7 @@ type Prewritten struct {
 	Unanswered bool
 }
 
-// Part is the part of a prewrite that one store has executed as one.
+// Part is the part of a prewrite that one store has executed atomically. If Locked is not empty, it has locked none of its keys.
 type Part struct {
 	Mutations []txn.Mutation
 	txn.Prewritten

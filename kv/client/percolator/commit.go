@@ -118,12 +118,12 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run commits the transaction. Its error is nil if and only if that has succeeded. Afterwards outcome, commitTS and rest say what Finish
-// has to do.
+// run commits the transaction. Afterwards outcome, commitTS and rest say what Finish has to do:
 //
-// The outcome stays unknown only with ErrUndetermined. That is the error if the commit of the primary got no answer; and if a prewrite of an
-// async or one-phase commit got none, because such a prewrite may commit the transaction, unless a store has refused it (isRefusal). After any
-// other error the transaction is rolled back on the keys that it may have locked. These are all, if a copy of a prewrite may still arrive.
+//   - committed: the error is nil. rest has the keys that are still locked, none after a one-phase commit.
+//   - unknown: the error wraps ErrUndetermined. Either CommitPrimary has returned that, or the prewrite of an async or one-phase
+//     commit has failed while an unanswered copy may still commit the transaction. After a refusal (isRefusal) no copy can.
+//   - rolledBack: any other error. rest has the keys that may be locked: all keys, if a prewrite is unanswered.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
@@ -152,11 +152,18 @@ func isRefusal(err error) bool {
 	return errors.As(err, new(*txn.WriteConflictError)) || errors.As(err, new(*txn.PessimisticLockNotFoundError))
 }
 
-// prewrite locks all keys with their new values. If other transactions have locked some of them, it resolves these locks and
-// tries again with these keys. Afterwards the transaction is committed if commitTS is set: in one phase, at that timestamp; or if
-// async is still true: at minCommitTS, the greatest that a store has returned.
+// prewrite locks all keys with their new values; commit.request builds its requests. It resolves the locks of other transactions,
+// and sends only the parts that have met them again. Even after an error, rest has the keys that it has locked, and unanswered
+// says whether any request was Unanswered.
 //
-// Before it resolves locks, checkWait must allow that. Otherwise prewrite returns the error of checkWait.
+// An async or one-phase commit must not commit below a transaction that has already finished. So its first request has a new
+// timestamp as minCommitTS. After a success, one of these holds:
+//
+//   - commitTS is set: a store has committed the transaction in one phase.
+//   - async is still true: every part has returned a MinCommitTS. The transaction is committed at the greatest, minCommitTS.
+//   - Neither: the transaction needs the second phase.
+//
+// It resolves locks only if checkWait allows that. Errors: those of checkWait, of resolve and of the cluster.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async || c.onePhase {
 		// The stores choose the commit timestamp. It must be above those of all transactions that have committed by now.

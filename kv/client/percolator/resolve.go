@@ -18,10 +18,13 @@ import (
 	"tinykv/kv/txn"
 )
 
-// resolve lets a caller that has met locks try again. It ends their transactions on the locked keys if these are decided, or if
-// their clients seem to be dead. It adds transactions that the read may ignore to read.Resolved; for a write, read is empty. If a
-// transaction is alive and in the way, it waits, longer with each attempt. Errors: KeyIsLockedError with that of ctx; those of the
-// cluster.
+// resolve handles the locks that a request has met, so that the caller can send it again. For a write, read points to a zero
+// Read. Without locks it makes no call to the cluster.
+//
+// Transactions that are decided or have expired are ended on the locked keys. Those that will commit above read.TS
+// (MinCommitTSPushed) are added to read.Resolved. If any others remain, resolve then waits once, with Cluster.Wait.
+//
+// Errors: those of the cluster. If the wait fails, the error wraps both that error and a remaining KeyIsLockedError.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -74,9 +77,12 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead ends the transaction of some locks on their keys, unless it is alive. All locks are of one transaction and one kind. callerTS is the
-// timestamp of a read that has met the locks, or 0. A transaction whose primary isn't there yet is alive, and so is one that has a lock, or whose
-// commit was pushed. Errors: those of the cluster.
+// endDead returns the status of the transaction that holds the locks (statusOf). Unless the transaction is alive, endDead ends it
+// on their keys (endOther). All locks are of one transaction and one kind. callerTS is the timestamp of the read that has met
+// them, or 0 for a write. now is a new timestamp.
+//
+// A transaction is alive if its status has a lock or the action MinCommitTSPushed. It is also alive after a TxnNotFoundError: the
+// prewrite of its primary may still arrive. Errors: all others of the cluster.
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {

@@ -51,7 +51,8 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	return &Transaction{Snapshot: Snapshot{cluster, startTS}, began: began, changes: map[string]Change{}}, nil
 }
 
-// BatchGet returns the values of those keys that have one. Errors: ErrEnded; those of Snapshot.BatchGet.
+// BatchGet returns the values of those keys that have one. A key in t.changes is read from there, and only the others from the
+// snapshot. Errors: t.failed, such as ErrEnded; those of Snapshot.BatchGet.
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.failed != nil {
 		return nil, t.failed

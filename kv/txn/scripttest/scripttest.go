@@ -10,7 +10,8 @@
 // # Invariants
 //
 //  1. Each command that writes is sent twice. The result says so if the second one changes anything.
-//  2. An error is printed as its name, with what matters of it.
+//  2. An error is printed as its name, with its main fields: KeyIsLocked(the lock's StartTS), WriteConflict(Reason,
+//     ConflictCommitTS), Committed(CommitTS), CommitTSExpired(MinCommitTS).
 package scripttest
 
 import (
@@ -411,6 +412,8 @@ func errorText(err error) string {
 		return "CommitTSExpired(" + printTS(expired.MinCommitTS) + ")"
 	case errors.As(err, &assertion):
 		return fmt.Sprintf("AssertionFailed(%s, %s)", printTS(assertion.ExistingStartTS), printTS(assertion.ExistingCommitTS))
+	case errors.Is(err, txn.ErrBadTimestamp): // a learner chooses the rest of the message
+		return "ErrBadTimestamp"
 	}
 	name := fmt.Sprintf("%T", err)
 	if typed, ok := strings.CutPrefix(name, "*txn."); ok {

@@ -80,7 +80,7 @@ func TestDrainedStoreEmpties(t *testing.T) {
 	h.Settle()
 	h.requireReplicas(3)
 	h.requireMoves(30)
-	h.require(cheap, h.Transfers <= 20, "at most 20 transfers: store 2 led 10 regions", "%d", h.Transfers)
+	h.require(cheap, h.Transfers <= 20, "at most 20 transfers: the drained store 2 led 10 regions, and must get no new leaders", "%d", h.Transfers)
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {

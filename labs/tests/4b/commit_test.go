@@ -60,9 +60,9 @@ func TestCommitNeedsTheLock(t *testing.T) {
 func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 	script.Play(t, reported, `
 		prewrite 10 a=1                -> ok
-		commit 10 10 a                 -> bad timestamp: transaction 10 can't commit at 10
-		commit 10 9 a                  -> bad timestamp: transaction 10 can't commit at 9
-		commit 10 latest a             -> bad timestamp: transaction 10 can't commit at 18446744073709551615
+		commit 10 10 a                 -> ErrBadTimestamp
+		commit 10 9 a                  -> ErrBadTimestamp
+		commit 10 latest a             -> ErrBadTimestamp
 		commit 10 11 a                 -> ok
 		prewrite 20 a=2                -> ok
 		commit 20 9223372036854775807 a -> ok`)

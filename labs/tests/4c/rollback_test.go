@@ -127,6 +127,15 @@ func TestResolveRollsBack(t *testing.T) {
 		prewrite 10 b=2                -> WriteConflict(SelfRolledBack, 10)`)
 }
 
+func TestResolveCommitsOnlyAboveTheStart(t *testing.T) {
+	script.Play(t, reported, `
+		prewrite 10 a=1                -> ok
+		resolve 10 9                   -> ErrBadTimestamp
+		resolve 10 10                  -> ErrBadTimestamp
+		resolve 10 latest              -> ErrBadTimestamp
+		resolve 10 11                  -> ok`)
+}
+
 func TestResolveLeavesOthersAlone(t *testing.T) {
 	script.Play(t, others, `
 		prewrite 10 a=1                -> ok

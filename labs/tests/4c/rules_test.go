@@ -26,7 +26,7 @@ var (
 	async = explain.Rule{ID: "INV-4c.9",
 		Says: "an async commit is decided by all of its keys, not by the primary alone"}
 	reported = explain.Rule{ID: "INV-4c.10",
-		Says: "errors of the storage are reported, and change nothing"}
+		Says: "invalid requests and errors of the storage are reported, and change nothing"}
 	quick = explain.Rule{ID: "INV-4c.12",
 		Says: "a record of a rollback says where the last change is, so that readers can skip it"}
 	isolated = explain.Rule{ID: "INV-4c.11",

@@ -35,7 +35,7 @@ var (
 	ownWrites = explain.Rule{ID: "INV-4d.6",
 		Says: "a transaction reads its snapshot, and its own writes"}
 	resolves = explain.Rule{ID: "INV-4d.7",
-		Says: "a client that meets a lock asks the primary, and does to the lock what became of the transaction"}
+		Says: "a client that meets a lock asks the primary, and commits or rolls back the lock accordingly"}
 	patient = explain.Rule{ID: "INV-4d.8",
 		Says: "a client never ends a transaction that is alive: it passes its locks, or waits"}
 	reported = explain.Rule{ID: "INV-4d.9",

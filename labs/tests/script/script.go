@@ -19,7 +19,8 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := explain.History{T: t, Rule: rule}
 	s := scripttest.New(t)
-	for line := range strings.Lines(script) {
+	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file instead of the test.
+	for _, line := range strings.Split(script, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
