@@ -13,9 +13,6 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// pageSize bounds the pairs that one request of a scan returns.
-const pageSize = 1024
-
 // ScanOptions say what a scan reads. Start and End are in the direction of the scan:
 //
 //	forward:  Start <= key < End   upwards     an empty Start is the first key, an empty End is beyond the last
@@ -56,7 +53,7 @@ func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions) iter.S
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel() // pages that are read ahead
 		for s := newScanner(c, r, opts); s.more(); {
-			page, err := s.next(ctx, pageSize)
+			page, err := s.next(ctx, maxPagePairs)
 			if err != nil {
 				yield(Pair{}, err)
 				return

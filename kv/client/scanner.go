@@ -5,7 +5,7 @@
 //	└ being read ┘   └──── the first page of each is read ahead ────
 //
 // A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a short scan sends no needless request,
-// and a long one doesn't wait for each region.
+// and a long one doesn't wait for each region. Its pages grow for the same reason.
 
 package client
 
@@ -13,6 +13,13 @@ import (
 	"context"
 
 	"tinykv/kv/region"
+)
+
+// The limit of a page doubles after each full page whose keys and values take at most smallPageBytes.
+const (
+	firstPagePairs = 1024
+	maxPagePairs   = 64 * 1024
+	smallPageBytes = 1 << 20
 )
 
 // pageReader reads pairs in pages: raw pairs, or those of a transaction. Its methods run concurrently.
@@ -31,6 +38,7 @@ type scanner struct {
 	rest   ScanOptions // what follows the parts
 	done   bool        // nothing does
 	window int         // how many parts are read at once
+	limit  int         // of a page, in pairs
 }
 
 // scanPart is what is left of the scan in one region.
@@ -48,7 +56,7 @@ type page struct {
 }
 
 func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
-	return &scanner{c: c, reader: r, rest: opts, window: 1}
+	return &scanner{c: c, reader: r, rest: opts, window: 1, limit: firstPagePairs}
 }
 
 // more reports whether there may be another page.
@@ -61,7 +69,7 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	}
 	for i := range s.parts {
 		if p := &s.parts[i]; p.page == nil {
-			p.page = s.read(ctx, p.opts, min(limit, pageSize))
+			p.page = s.read(ctx, p.opts, min(limit, s.limit))
 		}
 	}
 	first := &s.parts[0]
@@ -75,7 +83,18 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 		s.parts = s.parts[1:]
 		s.window = min(2*s.window, maxGroupsAtOnce)
 	}
+	s.growPages(got.pairs)
 	return got.pairs, nil
+}
+
+func (s *scanner) growPages(last []Pair) {
+	size := 0
+	for _, p := range last {
+		size += len(p.Key) + len(p.Value)
+	}
+	if len(last) == s.limit && size <= smallPageBytes {
+		s.limit = min(2*s.limit, maxPagePairs)
+	}
 }
 
 // addPart divides the rest of the scan at the end of its first region. If the region is unknown, all of the rest becomes a part:

@@ -91,6 +91,7 @@ func (r snapshotReader) page(ctx context.Context, opts ScanOptions, limit int) (
 	page, err := r.snapshot.Scan(ctx, txn.ScanOptions{
 		Start: opts.Start, End: opts.End, Limit: uint32(limit), KeyOnly: opts.KeyOnly, Reverse: opts.Reverse,
 	})
+	pairs = make([]Pair, 0, len(page.Pairs))
 	for _, p := range page.Pairs {
 		pair := Pair{Key: p.Key}
 		if !opts.KeyOnly {

@@ -52,7 +52,8 @@ func (o Options) withDefaults(dir string) Options {
 
 const (
 	cacheBytes      = 16 << 20
-	bloomBitsPerKey = 10 // 1 % false positives
+	tableBlockBytes = 16 << 10 // larger blocks make scans and compactions faster, and gets that miss the cache slower
+	bloomBitsPerKey = 10       // 1 % false positives
 )
 
 // shape controls when memory tables are flushed and when tables are compacted. Larger numbers write fewer bytes in all, and use
@@ -113,6 +114,7 @@ func pebbleOptions(opts Options, lock *pebble.Lock) *pebble.Options {
 		},
 	}
 	for i := range o.Levels {
+		o.Levels[i].BlockSize = tableBlockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 		o.Levels[i].FilterType = pebble.TableFilter
 	}

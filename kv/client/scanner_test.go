@@ -1,0 +1,42 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/region"
+)
+
+// endlessRegion fills each page with copies of one pair.
+type endlessRegion Pair
+
+func (endlessRegion) firstRegion(context.Context, ScanOptions) (region.Range, bool) {
+	return region.Range{}, true
+}
+
+func (r endlessRegion) page(_ context.Context, _ ScanOptions, limit int) ([]Pair, []byte, bool, error) {
+	return slices.Repeat([]Pair{Pair(r)}, limit), nil, true, nil
+}
+
+func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
+	c, _ := newScriptedClient(t)
+	defer c.Close()
+	for valueBytes, want := range map[int][]int{
+		1:    {1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
+		500:  {1024, 2048, 4096, 4096},
+		2000: {1024, 1024},
+	} {
+		s := newScanner(c, endlessRegion{Value: make([]byte, valueBytes)}, ScanOptions{})
+		var got []int
+		for range want {
+			page, err := s.next(t.Context(), 1_000_000)
+			require.NoError(t, err)
+			got = append(got, len(page))
+		}
+		assert.Equal(t, want, got, "values of %d bytes", valueBytes)
+	}
+}
