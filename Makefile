@@ -43,8 +43,8 @@ unit: ## the tests of this module alone
 race: ## the tests of the packages that have goroutines, under the race detector
 	$(GO) test -race -timeout 40m $$($(GO) list ./kv/... ./scheduler/... | grep -vE '$(PURE)')
 
-sim: ## simulate clusters that crash, split and move, and check every step (SEEDS=1000)
-	$(GO) test -count=1 -timeout 12h -run '^TestSeeds' ./kv/sim -seeds $(or $(SEEDS),1000)
+sim: ## simulate clusters that crash, split and move, and check every step (SEEDS=1000); SCENARIO=all has all faults and prints their totals
+	$(GO) test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
 
 crash: ## kill -9 a server hundreds of times while it is written to (KILLS=300)
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)

@@ -64,12 +64,19 @@ type RollbackMerge struct {
 	Index, Term uint64
 }
 
-func (Write) command()         {}
-func (Split) command()         {}
-func (CompactLog) command()    {}
-func (PrepareMerge) command()  {}
-func (CommitMerge) command()   {}
-func (RollbackMerge) command() {}
+// ComputeChecksum makes every replica compute the checksum of the region's data at this entry, unless the region has another epoch than
+// Epoch by then.
+type ComputeChecksum struct {
+	Epoch region.Epoch
+}
+
+func (Write) command()           {}
+func (Split) command()           {}
+func (CompactLog) command()      {}
+func (PrepareMerge) command()    {}
+func (CommitMerge) command()     {}
+func (RollbackMerge) command()   {}
+func (ComputeChecksum) command() {}
 
 // MaxSize bounds an encoded command, in bytes. A command is one log entry, and an entry is one value of the engine that stores
 // the log. So a replicated batch must be smaller than one that is written directly.

@@ -38,6 +38,7 @@ var samples = map[string]Command{
 		TargetEpoch: region.Epoch{ConfVer: 6, Version: 1 << 40}},
 	"committed merge":   CommitMerge{Epoch: region.Epoch{ConfVer: 3, Version: 4}, Source: 5, Index: 6, Term: 7},
 	"rolled back merge": RollbackMerge{Index: 1 << 60, Term: 7},
+	"checksum":          ComputeChecksum{Epoch: region.Epoch{ConfVer: 3, Version: 4}},
 	"split": Split{
 		Epoch: region.Epoch{ConfVer: 3, Version: 4},
 		Regions: []NewRegion{

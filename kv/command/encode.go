@@ -11,9 +11,10 @@
 //	 PrepareMerge 4       conf version, version; target; its conf version, version: uvarint
 //	 CommitMerge  5       conf version, version; source; index, term: uvarint
 //	 RollbackMerge 6      index, term: uvarint
+//	 ComputeChecksum 7    conf version, version: uvarint
 //
-// The version is the first one that knows the kind: 1 for a Write or CompactLog, 2 for a Split, 3 for the merges. So an older program reports a command that
-// it doesn't know as ErrNewer.
+// The version is the first one that knows the kind: 1 for a Write or CompactLog, 2 for a Split, 3 for the merges, 4 for
+// ComputeChecksum. So an older program reports a command that it doesn't know as ErrNewer.
 //
 // The checksum is little endian and covers everything before it. It stays with the command on its way from the proposer to
 // every replica that applies it.
@@ -30,13 +31,14 @@ import (
 )
 
 const (
-	version           = 3 // the newest
+	version           = 4 // the newest
 	kindWrite         = 1
 	kindCompactLog    = 2
 	kindSplit         = 3
 	kindPrepareMerge  = 4
 	kindCommitMerge   = 5
 	kindRollbackMerge = 6
+	kindChecksum      = 7
 
 	headBytes = 2
 	sumBytes  = 4
@@ -44,7 +46,7 @@ const (
 
 // versionOf is the version of each kind of command.
 var versionOf = [...]byte{kindWrite: 1, kindCompactLog: 1, kindSplit: 2, kindPrepareMerge: 3, kindCommitMerge: 3,
-	kindRollbackMerge: 3}
+	kindRollbackMerge: 3, kindChecksum: 4}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -76,6 +78,8 @@ func Encode(c Command) ([]byte, error) {
 	case CommitMerge:
 		buf = appendHead(buf, kindCommitMerge, c.Epoch.ConfVer, c.Epoch.Version)
 		buf = appendNumbers(binary.AppendUvarint(buf, c.Source), c.Index, c.Term)
+	case ComputeChecksum:
+		buf = appendHead(buf, kindChecksum, c.Epoch.ConfVer, c.Epoch.Version)
 	case RollbackMerge:
 		buf = appendHead(buf, kindRollbackMerge, c.Index, c.Term)
 	}
@@ -99,7 +103,7 @@ func sizeOf(c Command) int {
 		for i := range c.Regions {
 			size += len(appendRegion(nil, &c.Regions[i]))
 		}
-	case PrepareMerge, CommitMerge, RollbackMerge:
+	case PrepareMerge, CommitMerge, RollbackMerge, ComputeChecksum:
 		size += 5 * binary.MaxVarintLen64 // at most
 	}
 	return size
@@ -152,6 +156,8 @@ func Decode(data []byte) (Command, error) {
 		return c, d.end()
 	case kindRollbackMerge:
 		return RollbackMerge{Index: a, Term: b}, d.end()
+	case kindChecksum:
+		return ComputeChecksum{Epoch: epoch}, d.end()
 	case kindSplit:
 		c := Split{Epoch: epoch}
 		for len(d.rest) > 0 {

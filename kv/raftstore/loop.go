@@ -86,7 +86,7 @@ func (l *loop) handleEvents() {
 			continue
 		}
 		if e.caller != nil {
-			id, _ := requestOf(e.event)
+			id, _, _ := store.RequestOf(e.event)
 			l.callers[id] = e.caller
 		}
 		l.core.Handle(now, e.event)
@@ -124,6 +124,8 @@ func (l *loop) carryOut(e store.Effect) error {
 		return l.writeLog(e)
 	case store.WriteData:
 		return l.writeData(e)
+	case store.Checksum:
+		return l.startChecksum(e)
 	case store.Answer:
 		return l.answer(e.Answers)
 	case store.SyncData:
@@ -219,27 +221,8 @@ func (l *loop) refuseRest() {
 	}
 }
 
-// requestOf returns the ids of a request and its region.
-func requestOf(e store.Event) (id, regionID uint64) {
-	switch e := e.(type) {
-	case store.Write:
-		return e.ID, e.RegionID
-	case store.Read:
-		return e.ID, e.RegionID
-	case store.TransferLeader:
-		return e.ID, e.RegionID
-	case store.ChangePeer:
-		return e.ID, e.RegionID
-	case store.SplitRegion:
-		return e.ID, e.RegionID
-	case store.MergeRegion:
-		return e.ID, e.RegionID
-	}
-	panic(fmt.Sprintf("raftstore: %T is not a request", e))
-}
-
 // stoppedError is the answer of a store that has stopped: the client asks another store.
 func stoppedError(e store.Event) error {
-	_, regionID := requestOf(e)
+	_, regionID, _ := store.RequestOf(e)
 	return &region.NotLeaderError{RegionID: regionID}
 }

@@ -18,7 +18,8 @@ import (
 
 // Snapshot returns a snapshot of the region that contains every write acknowledged before the call. A leader with a lease takes it
 // at once; otherwise the loop confirms first that this peer still leads. The snapshot has the method Term, which returns the term of
-// the leader. The caller must Close it. Errors: store.ClusterError, those of package region, that of ctx.
+// the leader. With replica_read a follower serves it, too, and Term returns 0. The caller must Close it.
+// Errors: store.ClusterError, those of package region, that of ctx.
 func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 		return s.metered(snap), nil
 	}
 	s.metrics.byIndex.Inc()
-	a, err := s.confirmRead(ctx, contextOf(rc))
+	a, err := s.confirmRead(ctx, rc)
 	if err != nil {
 		return nil, err
 	}
@@ -59,9 +60,10 @@ func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Reg
 }
 
 // confirmRead returns an answer of the loop with a snapshot of the whole engine.
-func (s *RaftStore) confirmRead(ctx context.Context, rc store.RequestContext) (answer, error) {
+func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answer, error) {
 	c, id := newCaller(true), s.nextID.Add(1)
-	if err := s.queue.add(queued{event: store.Read{ID: id, RequestContext: rc}, caller: c, kind: request}); err != nil {
+	read := store.Read{ID: id, RequestContext: contextOf(rc), AnyReplica: rc.GetReplicaRead()}
+	if err := s.queue.add(queued{event: read, caller: c, kind: request}); err != nil {
 		return answer{}, err
 	}
 	var a answer
@@ -69,7 +71,7 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc store.RequestContext) (a
 	case a = <-c.done:
 	case <-ctx.Done():
 		if c.leave() {
-			s.report(store.Cancel{ID: id, RegionID: rc.RegionID})
+			s.report(store.Cancel{ID: id, RegionID: read.RegionID})
 			return answer{}, ctx.Err()
 		}
 		a = <-c.done
@@ -141,10 +143,16 @@ func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) err
 
 // ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the change is applied here. A new peer
 // has no data yet: the leader sends it a snapshot. Errors: those of package region, with EpochNotMatchError if the region has
-// changed since the caller saw it; raft.ErrConfChangePending: try again later; raft.ErrBadConfChange; that of ctx.
+// changed since the caller saw it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; that of ctx.
 func (s *RaftStore) ChangePeer(ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, 0)
+}
+
+// ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the joint configuration is applied here.
+// Errors: those of ChangePeer.
+func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter, learner region.Peer) error {
+	return s.propose(ctx, store.ReplaceVoter{ID: s.nextID.Add(1), RequestContext: contextOf(rc), Voter: voter, Learner: learner}, 0)
 }
 
 // SplitRegion splits a region that this store leads. It returns nil when the split is applied here. The new regions elect their
@@ -186,7 +194,7 @@ func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error
 		return a.err
 	case <-ctx.Done():
 	}
-	id, regionID := requestOf(e)
+	id, regionID, _ := store.RequestOf(e)
 	s.report(store.Cancel{ID: id, RegionID: regionID})
 	if a := <-c.done; !errors.Is(a.err, store.ErrCancelled) {
 		return a.err

@@ -106,6 +106,7 @@ type RaftStore struct {
 	queue      *queue
 	views      *views
 	background *background
+	checksums  sync.Map      // region id -> its last *checksumJob
 	nextID     atomic.Uint64 // of requests
 	stopped    chan struct{} // is closed when the loop has ended
 	closing    sync.Once

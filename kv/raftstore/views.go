@@ -87,7 +87,8 @@ func (v *views) publish(published []replica.View) {
 			v.regions.Store(view.Region.ID, c)
 		}
 		old := c.view.Swap(view)
-		changed = changed || old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch
+		changed = changed || old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch ||
+			len(old.Learners) != len(view.Learners)
 	}
 	v.version.Add(1) // before the callers that wait for a change call all
 	if changed {

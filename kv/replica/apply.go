@@ -55,11 +55,11 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 //   - a command.Write: applyWrite;
 //   - a command.Split: applySplit;
 //   - a command.CompactLog: applyCompactLog;
-//   - any other command is about a merge: applyMerge.
+//   - any other command: applyAdmin.
 //
 // result is the answer for the proposer, and the same on every replica. err stops the store: ErrCorrupt if the entry does not
 // follow the applied position, or if its command does not decode (wrapping the error of command.Decode); the errors of
-// applyConfChange, applyCompactLog and applyMerge.
+// applyConfChange, applyCompactLog and applyAdmin.
 func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	switch {
 	case e.Index != a.applied.Index+1:
@@ -81,7 +81,23 @@ func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	case command.CompactLog:
 		return nil, a.applyCompactLog(&c, e.Index)
 	}
-	return a.applyMerge(c, e)
+	return a.applyAdmin(c, e)
+}
+
+// applyAdmin applies a command of a merge or of a consistency check. result is the answer for the proposer. err, that of
+// applyCommitMerge, stops the store.
+func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err error) {
+	switch c := c.(type) {
+	case command.PrepareMerge:
+		return a.applyPrepareMerge(&c, raftlog.Position{Index: e.Index, Term: e.Term}), nil
+	case command.CommitMerge:
+		return a.applyCommitMerge(&c)
+	case command.RollbackMerge:
+		a.applyRollbackMerge(&c)
+	case command.ComputeChecksum:
+		return a.applyComputeChecksum(&c, e.Index), nil
+	}
+	return nil, nil
 }
 
 // applyWrite adds the operations of a write to the current batch, without copying keys or values (engine.Batch.Append). A write

@@ -32,7 +32,8 @@
 // the log is its redo log, and after a crash the replica applies the entries after the recorded position again.
 //
 // R5 - Reads. A leader answers a read after a quorum has confirmed its leadership, and after it has applied everything that was
-// committed when the read arrived. Readers outside the loop may rely on a lease instead; see View.
+// committed when the read arrived. Readers outside the loop may rely on a lease instead; see View. On request a follower
+// serves a read, at an index that its leader has confirmed; see follower_read.go.
 //
 // R6 - Compaction. The log is truncated only up to an index that a committed CompactLog allows and that is durable in the data
 // store.
@@ -51,6 +52,11 @@
 //
 // R10 - Merges. A log entry freezes the source, and one of the target decides whether the merge takes place. The target takes over the
 // source's data on each store when the source's peer there has applied its whole log. See merge.go.
+//
+// R11 - Members. The leader proposes no change after which the voters that respond are no majority. A learner replaces a voter by a
+// joint change. See member.go and joint.go.
+//
+// R12 - Checksums. A log entry makes every replica compute the checksum of its data at that index. See checksum.go.
 //
 // # Order of effects
 //

@@ -43,7 +43,7 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 		return cc, memberChange{}, nil
 	}
 	change, err := decodeMemberChange(cc.Context)
-	if err == nil && (len(cc.Changes) != 1 || cc.Changes[0].NodeID != change.peer.ID) {
+	if err == nil && (len(cc.Changes) > 2 || cc.Changes[0].NodeID != change.peer.ID) {
 		err = fmt.Errorf("%w: %d changes for peer %v", ErrCorrupt, len(cc.Changes), change.peer)
 	}
 	return cc, change, err
@@ -51,7 +51,7 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 
 // ChangePeer proposes a membership change. If it returns nil, the request with this id is answered when the change is applied
 // here. An error is the answer, and nothing was proposed: those of check and checkLeader, raft.ErrBadConfChange if the change
-// is impossible (checkChange), and those of propose.
+// is impossible (checkChange), and those of proposeChange.
 //
 // A leader can't remove or demote itself: it must transfer leadership first. Otherwise the remaining members might not know
 // that it may leave.
@@ -62,10 +62,7 @@ func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChange
 	if err := r.checkChange(kind, peer); err != nil {
 		return fmt.Errorf("%v peer %v: %w", kind, peer, err)
 	}
-	change := memberChange{epoch: r.region.Epoch, peer: peer}
-	return r.propose(id, r.node.ProposeConfChange(raft.ConfChange{
-		Changes: []raft.ConfChangeSingle{{Type: kind, NodeID: peer.ID}}, Context: change.encode(),
-	}))
+	return r.proposeChange(id, peer, raft.ConfChangeSingle{Type: kind, NodeID: peer.ID})
 }
 
 // checkChange returns raft.ErrBadConfChange if
@@ -109,6 +106,7 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // If the region has another ConfVer than when the change was proposed (EpochNotMatchError), or raft refuses the change, nothing
 // changes, on any replica. That error is the result; err is only for an entry that doesn't decode.
 //
+// Only the first of raft's Changes concerns the region's peers. A second one demotes a voter, which stays a peer (joint.go).
 // A change without a member is raft's own: it leaves a joint configuration, and the region stays the same.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)

@@ -132,20 +132,6 @@ func (r *Replica) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
 }
 
-// applyMerge applies a command of a merge. result is the answer for the proposer. err stops the store: ErrCorrupt if this store can't
-// have reached its state by the rules above.
-func (a *applier) applyMerge(c command.Command, e *raft.Entry) (result, err error) {
-	switch c := c.(type) {
-	case command.PrepareMerge:
-		return a.applyPrepareMerge(&c, raftlog.Position{Index: e.Index, Term: e.Term}), nil
-	case command.CommitMerge:
-		return a.applyCommitMerge(&c)
-	case command.RollbackMerge:
-		a.applyRollbackMerge(&c)
-	}
-	return nil, nil
-}
-
 // applyCommitMerge takes over the source's range and data, at the same index on every replica. Nothing changes if the region has
 // another epoch than at the proposal (EpochNotMatchError), or if this peer was removed.
 //

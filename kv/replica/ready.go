@@ -31,6 +31,8 @@ func (r *Replica) Ready(w *Work) error {
 	if err := r.truncateLog(w); err != nil {
 		return fmt.Errorf("region %d: %w", r.id, err)
 	}
+	r.failFollowerReads(w)
+	r.suspendLease(w)
 	r.answerReads(w)
 	r.publish(w)
 	return nil
@@ -79,7 +81,7 @@ func (r *Replica) Done() {
 
 // handleRoleChange compares leadTerm, the term in which this peer led in the last turn, with the present one (0 if it does not
 // lead). If it doesn't lead, or leads in another term than before, pending reads fail with NotLeaderError. Reads that arrived
-// in the same turn as the election are kept.
+// in the same turn as the election are kept, and so are follower reads of this term.
 //
 // Proposals keep waiting, because the next leader may commit them (R3). Only cancelled ones expire.
 func (r *Replica) handleRoleChange(w *Work) {
@@ -88,7 +90,7 @@ func (r *Replica) handleRoleChange(w *Work) {
 	if r.node.IsLeader() {
 		r.leadTerm = r.node.Term()
 	}
-	deposed := r.leadTerm == 0 || before != 0 && before != r.leadTerm
+	deposed := r.leadTerm == 0 && !r.servesFollowerReads() || before != 0 && before != r.leadTerm
 	if deposed && r.reads.waits() {
 		r.reads.failAll(r.notLeader(), w)
 	}

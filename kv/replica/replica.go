@@ -52,6 +52,9 @@ type Replica struct {
 	idle      idleness
 	split     raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
 	merge     merging
+	contacts  []contact
+
+	followerReads followerReads
 
 	inProgress struct { // what Done reports to raft
 		number  uint64
@@ -114,7 +117,7 @@ func (r *Replica) start(state raftlog.State) error {
 	cfg.Rand = r.cfg.Rand
 	cfg.Applied = r.appliedOrInstalling()
 	cfg.AsyncStorage = true
-	cfg.DisableForwarding = true
+	cfg.DisableForwarding = false // for follower reads; a follower refuses all other requests before raft sees them
 	node, err := raft.NewRawNode(cfg)
 	if err != nil {
 		return fmt.Errorf("region %d: %w", r.id, err)

@@ -39,6 +39,11 @@ func (r *Replica) tickSilence() {
 // heard records a message that raft has accepted.
 func (r *Replica) heard(m *Message) {
 	r.followers.heard(m.From.ID)
+	r.recordContact(m.From)
+	if m.Raft.Type == raft.MsgReadIndex && r.node.IsLeader() {
+		r.followerReads.asLeader = r.node.Term()
+		r.Touch()
+	}
 	if m.Raft.Type == raft.MsgApp || m.Raft.Type == raft.MsgHeartbeat {
 		r.silence.ticks, r.silence.timeout = 0, false
 	}

@@ -66,11 +66,11 @@ func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	return true
 }
 
-// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent as streams, and requests are
-// not forwarded to the leader: the client gets a NotLeaderError instead.
+// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent as streams, and only reads are
+// forwarded to the leader: for other requests the client gets a NotLeaderError.
 func isPeerMessage(t raft.MessageType) bool {
 	switch t {
-	case raft.MsgSnap, raft.MsgProp, raft.MsgReadIndex, raft.MsgReadIndexResp, raft.MsgTransferLeader:
+	case raft.MsgSnap, raft.MsgProp, raft.MsgTransferLeader:
 		return false
 	}
 	return true

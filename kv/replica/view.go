@@ -33,15 +33,15 @@ func (r *Replica) RevokeLease(w *Work) {
 // view returns the state of the peer after this turn.
 func (r *Replica) view() View {
 	lease := r.leaseUntil()
-	if r.splitPending() || r.merge.source != nil {
+	if r.splitPending() || r.merge.source != nil || r.followersMayShow(r.applied.Index) {
 		lease = 0
 	}
 	return View{
 		Region: r.region, Peer: r.peer, Leader: r.peers.get(r.node.Lead()), Term: r.node.Term(),
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
-		Silent: r.silent(), Learners: r.conf.Learners,
 		Down: r.followers.down, Pending: r.followers.pending,
+		Silent: r.silent(), Learners: r.conf.Learners, Joint: r.joint(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"tinykv/kv/raftlog"
 	"tinykv/kv/region"
 	"tinykv/kv/snapshot"
+	"tinykv/raft"
 )
 
 // Work is what one turn does for all replicas of a store. The fields must be carried out in their order. A crash may happen
@@ -35,6 +36,9 @@ type Work struct {
 	// region that it changes.
 	Data dataBatches
 
+	// Checksums are the consistency checks that were applied. Package store starts each one between two batches of Data.
+	Checksums []Checksum
+
 	// Created are the regions that splits create on this store. Their records are in Data. Package store adds their logs to Log, and
 	// runs their peers after this turn.
 	Created []NewRegion
@@ -59,6 +63,8 @@ type Answer struct {
 	// Term is the term in which this peer led when the write was applied or the read confirmed; 0 with an error. A client that
 	// writes depending on what it has read can require the same term (Write.Term).
 	Term uint64
+	// RegionID is the region that has served a successful read. Package store sets it.
+	RegionID uint64
 }
 
 // View is the state of a peer for readers and reporters that don't go through the loop. It is a value; its slices are immutable.
@@ -80,6 +86,8 @@ type View struct {
 	Learners []uint64
 	// Down and Pending are the ids of the peers that don't respond to this leader, and of those that need a snapshot.
 	Down, Pending []uint64
+	// Joint is the configuration while it is joint, and otherwise nil. See Role.
+	Joint *raft.ConfState
 
 	// LeaseUntil is the time, on the clock of Handle, until which no other peer can lead; 0 if there is no lease.
 	LeaseUntil time.Duration
@@ -122,6 +130,7 @@ type Install struct {
 type dataBatches struct {
 	batches []*engine.Batch
 	used    int
+	ended   int // so many batches get no more operations
 }
 
 // recordReserveBytes is kept free in each batch for records: a position, and a region with two keys and its peers.
@@ -129,7 +138,7 @@ const recordReserveBytes = 64 << 10
 
 // batchFor returns the current batch, or a new one if size more bytes and the records might not fit.
 func (d *dataBatches) batchFor(size int) *engine.Batch {
-	if d.used == 0 || d.batches[d.used-1].Size()+size+recordReserveBytes > engine.MaxBatchSize {
+	if d.used == d.ended || d.batches[d.used-1].Size()+size+recordReserveBytes > engine.MaxBatchSize {
 		if d.used == len(d.batches) {
 			d.batches = append(d.batches, new(engine.Batch))
 		}
@@ -138,6 +147,9 @@ func (d *dataBatches) batchFor(size int) *engine.Batch {
 	return d.batches[d.used-1]
 }
 
+// endBatch makes later operations go to a new batch.
+func (d *dataBatches) endBatch() { d.ended = d.used }
+
 // Batches returns the batches of this turn.
 func (d *dataBatches) Batches() []*engine.Batch { return d.batches[:d.used] }
 
@@ -145,7 +157,7 @@ func (d *dataBatches) reset() {
 	for _, b := range d.batches[:d.used] {
 		b.Reset()
 	}
-	d.used = 0
+	d.used, d.ended = 0, 0
 }
 
 func (w *Work) answer(id uint64, err error, term uint64) {

@@ -309,6 +309,32 @@ var injectedBugs = []injectedBug{
 			})
 		}}, []string{"data-removed"}},
 
+	{"a voter is replaced without a joint configuration", Options{Bias: BiasAll, SpareStores: 1}, faultyStore{
+		turn: func(_ *faultyStore, effects effectList) effectList {
+			var data *engine.Batch
+			replace(effects, func(d store.WriteData) store.Effect { data = d.Batch; return d })
+			return replace(effects, func(p store.Publish) store.Effect {
+				if v := p.Views[0]; v.Joint != nil && data != nil {
+					conf := raft.ConfState{Voters: v.Joint.Voters, Learners: v.Joint.LearnersNext}
+					replica.PutRecord(data, &replica.Record{Peer: v.Peer, Region: v.Region, ConfState: conf})
+				}
+				return p
+			})
+		}}, []string{"joint"}},
+
+	{"a checksum includes later entries", Options{Bias: BiasAll}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+		return moveBehind[store.Checksum, store.WriteData](effects)
+	}}, []string{"checksum"}},
+
+	{"followers serve reads without a read index", Options{NoFaults: true, FollowerReaders: 2}, faultyStore{
+		event: func(f *faultyStore, e store.Event) eventList {
+			if r, ok := e.(store.Read); ok && r.AnyReplica {
+				f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
+				return nil
+			}
+			return eventList{e}
+		}}, []string{"fresh"}},
+
 	{"data without a peer", Options{NoFaults: true, SpareStores: 1}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
 		if f.p.id == 4 && f.every(10) {
 			f.p.put(engine.Raw, "key01", value(1))

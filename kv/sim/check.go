@@ -210,6 +210,10 @@ func (p *process) checkFresh(a *attempt) {
 			r.fail("fresh", "serves %s at %d, but %d was acknowledged before", p.c.describeCall(a), r.applied, acked.index)
 		}
 	}
+	if r := p.replica(a.region); a.anyReplica() && a.term == 0 { // later reads must see what a follower has shown
+		r.model().acked = max(r.model().acked, r.applied)
+		r.model().checkLeases()
+	}
 }
 
 // checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may only wait if it is a write
@@ -300,6 +304,6 @@ func documented(err error) bool {
 		errors.As(err, &otherStore) || errors.As(err, &otherPeer) || errors.As(err, &outside) ||
 		errors.As(err, &busy) || errors.As(err, &stale) || errors.As(err, &undetermined) ||
 		errors.As(err, &otherCluster) || errors.Is(err, store.ErrCancelled) ||
-		errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, raft.ErrBadConfChange) ||
+		errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, raft.ErrBadConfChange) || errors.Is(err, store.ErrNoQuorum) ||
 		errors.Is(err, raft.ErrBadTransfer) || errors.Is(err, store.ErrBadSplit) || errors.Is(err, store.ErrBadMerge)
 }

@@ -33,6 +33,8 @@ type client struct {
 	number int
 	rnd    *rand.Rand
 	routes []*route // never overlap
+
+	followerReads bool
 }
 
 // route is a cached region.
@@ -42,7 +44,7 @@ type route struct {
 }
 
 func newClient(c *Cluster, number int) client {
-	return client{number: number, rnd: rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number)))}
+	return client{number: number, rnd: rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number))), followerReads: number < c.opts.FollowerReaders}
 }
 
 // cached returns the cached region of a key, or nil.
@@ -180,7 +182,7 @@ func (c *Cluster) nextCall(cl *client) {
 	if known != nil {
 		d.Store = known.leader
 	}
-	if d.Store == 0 || cl.rnd.IntN(8) == 0 {
+	if d.Store == 0 || cl.rnd.IntN(8) == 0 || cl.followerReads && d.What == "get" {
 		d.Store = 1 + cl.rnd.Uint64N(uint64(len(c.processes)))
 	}
 	c.do(d)
@@ -264,7 +266,9 @@ func (c *Cluster) receiveReply(a *attempt) {
 	var undetermined *region.UndeterminedError
 	switch write := call.kind != callGet; {
 	case r.err == nil && !r.lost:
-		a.route.leader = a.process.id
+		if !a.anyReplica() {
+			a.route.leader = a.process.id
+		}
 		c.succeed(a)
 		return
 	case write && (r.lost || errors.As(r.err, &undetermined)):

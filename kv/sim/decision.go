@@ -33,6 +33,8 @@ const (
 	VerbFlip                           // flip a bit on disk What of Store
 	VerbTransferLeader                 // ask Store to transfer the leadership of Region to the peer on store To
 	VerbChangePeer                     // ask Store to "add", "remove" or make a "learner" (What) of peer Value on store To, in Region
+	VerbReplaceVoter                   // ask Store to replace the voter of Region on store Value by the learner on store To
+	VerbCheck                          // ask Store for a consistency check of Region
 	VerbSplit                          // ask Store to split Region at Keys; the new ids start at Value
 	VerbMerge                          // ask Store to merge Region into region Value
 	VerbForge                          // deliver the last message to Store again, with a wrong What
@@ -40,7 +42,7 @@ const (
 )
 
 var verbNames = [...]string{"", "start", "crash", "stop", "pause", "stall", "jump", "drift", "call", "cut", "delay", "heal",
-	"network", "disk", "flip", "transfer", "change", "split", "merge", "forge", "liveness"}
+	"network", "disk", "flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "liveness"}
 
 // Decision is one decision at a virtual time.
 type Decision struct {
@@ -89,7 +91,7 @@ func (c *Cluster) applicable(d *Decision) bool {
 		if c.model.regions[d.Region] == nil || c.process(d.To) == nil {
 			return false
 		}
-	case VerbSplit, VerbMerge:
+	case VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
 		if c.model.regions[d.Region] == nil {
 			return false
 		}
@@ -141,7 +143,7 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 		p.disk(d.What).setState(d.Where)
 	case VerbFlip:
 		p.flip(d.What)
-	case VerbTransferLeader, VerbChangePeer, VerbSplit, VerbMerge:
+	case VerbTransferLeader, VerbChangePeer, VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
 		c.adminRequest(p, d)
 	case VerbForge:
 		c.forgeMessage(p, d.What)
@@ -168,6 +170,13 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 		c.cover("membership change requested")
 		rc.Epoch = known.Epoch
 		p.receive(store.ChangePeer{ID: id, RequestContext: rc, Type: changeTypes[d.What], Peer: region.Peer{ID: d.Value, StoreID: d.To}})
+	case VerbReplaceVoter:
+		rc.Epoch = known.Epoch
+		voter, _ := known.PeerOn(d.Value)
+		learner, _ := known.PeerOn(d.To)
+		p.receive(store.ReplaceVoter{ID: id, RequestContext: rc, Voter: voter, Learner: learner})
+	case VerbCheck:
+		p.receive(store.CheckConsistency{ID: id, RequestContext: rc})
 	case VerbSplit:
 		c.cover("split requested")
 		rc.Epoch = known.Epoch

@@ -34,12 +34,14 @@
 //	election-safety       a region has at most one leader in a term (§5.2)
 //	election-quorum       a leader has the votes of a majority of its region's voters; removed peers don't count
 //	epoch                 epochs never decrease; a change of the peers increases ConfVer; peer ids are never reused
+//	joint                 a change of several voters goes through a joint configuration, which needs both majorities (§6)
+//	checksum              a consistency check gives the same checksum on all replicas
 //	replicas-equal        the data and the region on a store are those of the model at its applied position
 //	coverage              the regions partition the key space, also while they are split and merged; on one store they never overlap
 //	range                 a store has no data outside the ranges of its peers
 //	swap-atomic           no write comes between the read and the write of a swap
 //	atomic-batch          a batch is visible completely or not at all
-//	fresh                 a lease, and every read, covers all writes that were acknowledged before; no lease outlives a split or merge
+//	fresh                 a lease, and every read, covers all writes that were acknowledged or read on a follower; no lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
 //	locks                 the locks of dead clients can be ended
 //	linearizable          the calls on each key are linearizable (porcupine)

@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -162,6 +163,8 @@ func (p *process) execute(e store.Effect) error {
 		return p.writeLog(e)
 	case store.WriteData:
 		return p.writeData(e)
+	case store.Checksum:
+		return p.checksum(e)
 	case store.Answer:
 		return p.answer(e.Answers)
 	case store.SyncData:
@@ -231,6 +234,31 @@ func (p *process) writeData(e store.WriteData) error {
 	return nil
 }
 
+// checksum computes the checksum of a consistency check. All replicas must get the same one.
+func (p *process) checksum(e store.Checksum) error {
+	data, err := p.engine.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	sum, err := replica.ChecksumOf(context.Background(), data, e.Range)
+	if err != nil || p.corrupted {
+		return err
+	}
+	r := p.replica(e.RegionID)
+	switch entry := r.model().at(e.Index); {
+	case entry == nil:
+		r.fail("checksum", "computes the checksum at %d, which no store has applied", e.Index)
+	case entry.reported == nil:
+		entry.reported = &sum
+	case *entry.reported != sum:
+		r.fail("checksum", "the checksum at %d is %x, but another replica has %x", e.Index, sum, *entry.reported)
+	default:
+		p.c.cover("checksums compared")
+	}
+	return nil
+}
+
 // answer delivers answers. All reads are served from one engine snapshot.
 func (p *process) answer(answers []replica.Answer) error {
 	var snap engine.Snapshot
@@ -259,6 +287,9 @@ func (p *process) answer(answers []replica.Answer) error {
 			}
 		}
 		a.term = ans.Term
+		if a.term == 0 {
+			p.c.cover("follower read")
+		}
 		p.checkFresh(a)
 		p.afterRead(a, p.serve(snap, a))
 	}
@@ -302,22 +333,7 @@ func (p *process) checkSnapshotsClosed() {
 // inInbox reports whether the store has not received a request yet. Then the server answers it.
 func (p *process) inInbox(id uint64) bool {
 	for _, e := range p.inbox {
-		var request uint64
-		switch e := e.(type) {
-		case store.Write:
-			request = e.ID
-		case store.Read:
-			request = e.ID
-		case store.TransferLeader:
-			request = e.ID
-		case store.ChangePeer:
-			request = e.ID
-		case store.SplitRegion:
-			request = e.ID
-		case store.MergeRegion:
-			request = e.ID
-		}
-		if request == id {
+		if request, _, _ := store.RequestOf(e); request == id {
 			return true
 		}
 	}

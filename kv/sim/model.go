@@ -40,8 +40,9 @@ type regionModel struct {
 type modelEntry struct {
 	term      uint64
 	hash      uint64
-	checksum  uint64 // of the region's data
-	compactTo uint64 // up to which index it allows the log to be compacted, or 0
+	checksum  uint64  // of the region's data
+	compactTo uint64  // up to which index it allows the log to be compacted, or 0
+	reported  *uint64 // the result of the first replica, if the entry is a consistency check
 	state     *regionState
 }
 
@@ -112,6 +113,9 @@ func (g *regionModel) recordLeader(r *replicaState, term uint64) {
 		r.fail("election-safety", "stores %d and %d lead term %d", other, r.p.id, term)
 	}
 	g.leaders[term] = r.p.id
+	if r.view.Joint != nil {
+		g.c.cover("elected in a joint configuration")
+	}
 }
 
 // at returns the entry at index, or nil if no store has applied it.
@@ -141,8 +145,11 @@ func (g *regionModel) apply(r *replicaState, e *raft.Entry, state *regionState) 
 	}
 	next := modelEntry{term: e.Term, hash: h, checksum: last.checksum, state: last.state}
 	switch {
+	case e.Type == raft.EntryConfChange && len(e.Data) == 0 && last.state.isJoint():
+		next.state = last.state.leaveJoint()
 	case e.Type == raft.EntryConfChange && state.region.Epoch.ConfVer != last.state.region.Epoch.ConfVer:
 		next.state = &regionState{region: state.region, conf: state.conf, previous: last.state}
+		g.checkJoint(last.state, next.state)
 		g.checkPeers(last.state, next.state)
 	case e.Type == raft.EntryNormal && len(e.Data) > 0:
 		g.applyCommand(r, e, &next)
@@ -244,7 +251,8 @@ func (g *regionModel) split(cmd *command.Split) *regionState {
 			ids[p.ID] = n.PeerIDs[j]
 			created.Peers = append(created.Peers, region.Peer{ID: n.PeerIDs[j], StoreID: p.StoreID})
 		}
-		conf := raft.ConfState{Voters: renamed(old.conf.Voters, ids), Learners: renamed(old.conf.Learners, ids)}
+		conf := raft.ConfState{Voters: renamed(old.conf.Voters, ids), Learners: renamed(old.conf.Learners, ids),
+			VotersOutgoing: renamed(old.conf.VotersOutgoing, ids), LearnersNext: renamed(old.conf.LearnersNext, ids)}
 		g.ordered = slices.Insert(g.ordered, place+i, g.create(&regionState{region: created, conf: conf}))
 	}
 	return &remaining

@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"tinykv/kv/region"
@@ -24,7 +23,7 @@ func (c *Cluster) drawLimits() replica.Limits {
 		return l
 	}
 	l.CompactEntries = []uint64{10, 50, 200}[c.rnd.IntN(3)]
-	if c.opts.Bias == BiasSnapshots || c.opts.Bias == BiasRegions {
+	if c.opts.Bias == BiasSnapshots || c.opts.Bias == BiasRegions || c.opts.Bias == BiasAll {
 		l.CompactEntries = 3 + c.rnd.Uint64N(10)
 	}
 	l.MaxLagEntries = l.CompactEntries * (1 + c.rnd.Uint64N(3))
@@ -64,8 +63,13 @@ func (c *Cluster) nemesis() {
 	if !c.faults {
 		return
 	}
+	bias := c.opts.Bias
+	if bias == BiasAll {
+		bias = mixedBiases[c.rnd.IntN(len(mixedBiases))]
+		c.operate()
+	}
 	least, pause := time.Duration(0), 30*tick
-	if c.opts.Bias == BiasClocks {
+	if bias == BiasClocks {
 		pause = 20 * tick
 	}
 	p, regionID := c.randomStore(), c.randomRegion()
@@ -74,15 +78,15 @@ func (c *Cluster) nemesis() {
 		c.isolateDelayed()
 	case !biased:
 		c.anyFault(p, regionID)
-	case c.opts.Bias == BiasLeaderFaults:
+	case bias == BiasLeaderFaults:
 		c.disruptLeader(regionID)
-	case c.opts.Bias == BiasSnapshots:
+	case bias == BiasSnapshots:
 		least = c.snapshotFault(p, regionID)
-	case c.opts.Bias == BiasSlowDisks:
+	case bias == BiasSlowDisks:
 		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "slow", "healthy")})
-	case c.opts.Bias == BiasClocks:
+	case bias == BiasClocks:
 		least = c.clockFault(p, regionID)
-	case c.opts.Bias == BiasRegions:
+	case bias == BiasRegions:
 		switch c.rnd.IntN(6) {
 		case 0, 1:
 			c.changeRegions(regionID)
@@ -92,7 +96,7 @@ func (c *Cluster) nemesis() {
 			c.changeMembers(p, regionID)
 		}
 		pause = 15 * tick
-	case c.opts.Bias == BiasDiskFailures:
+	case bias == BiasDiskFailures:
 		c.diskFault(p)
 	default:
 		c.anyFault(p, regionID)
@@ -101,6 +105,18 @@ func (c *Cluster) nemesis() {
 		pause = 8 * tick
 	}
 	c.at(c.now+least+c.randomTime(pause), event{kind: evNemesis})
+}
+
+// mixedBiases are those between which BiasAll chooses.
+var mixedBiases = []Bias{BiasNone, BiasLeaderFaults, BiasSnapshots, BiasSlowDisks, BiasClocks, BiasRegions, BiasRegions, BiasRegions}
+
+// operate does what a busy scheduler does between two faults: a step of a move, a split or merge, and a consistency check.
+func (c *Cluster) operate() {
+	c.continueMove(c.randomRegion())
+	c.changeRegions(c.randomRegion())
+	if leader := c.leader(c.randomRegion()); leader != nil {
+		c.do(Decision{Verb: VerbCheck, Region: leader.id, Store: leader.p.id})
+	}
 }
 
 func (c *Cluster) either(choices ...string) string { return choices[c.rnd.IntN(len(choices))] }
@@ -438,64 +454,6 @@ func (c *Cluster) crashDuringChange() {
 
 func (c *Cluster) changePeer(leader *replicaState, what string, peer region.Peer) {
 	c.do(Decision{Verb: VerbChangePeer, Region: leader.id, Store: leader.p.id, What: what, Value: peer.ID, To: peer.StoreID})
-}
-
-// move replaces a region's peer by one on another store, in the steps of the scheduler's operator: add a learner, promote it,
-// transfer leadership if the old peer leads, remove the old peer.
-type move struct {
-	region   uint64
-	from, to region.Peer
-	confVer  uint64 // of the region before the first step
-}
-
-// continueMove makes the next step of the current move, or starts one.
-func (c *Cluster) continueMove(regionID uint64) {
-	if c.move == nil {
-		c.startMove(regionID)
-	}
-	m := c.move
-	if m == nil {
-		return
-	}
-	leader := c.leader(m.region)
-	if leader == nil {
-		return
-	}
-	peers, confVer := leader.view.Region.Peers, leader.view.Region.Epoch.ConfVer
-	there, taken := leader.view.Region.PeerOn(m.to.StoreID)
-	switch isLearner := slices.Contains(leader.state.conf.Learners, m.to.ID); {
-	case taken && there != m.to, !taken && confVer != m.confVer, !slices.Contains(peers, m.from):
-		c.move = nil // done, or another change came first
-		if slices.Contains(peers, m.to) {
-			c.cover("peer moved")
-		}
-	case !taken:
-		c.changePeer(leader, "learner", m.to)
-	case isLearner:
-		c.changePeer(leader, "add", m.to)
-	case leader.p.id == m.from.StoreID:
-		c.do(Decision{Verb: VerbTransferLeader, Region: m.region, Store: leader.p.id, To: m.to.StoreID})
-	default:
-		c.changePeer(leader, "remove", m.from)
-	}
-}
-
-// startMove chooses a peer of a region and a store without one.
-func (c *Cluster) startMove(regionID uint64) {
-	leader := c.leader(regionID)
-	if leader == nil {
-		return
-	}
-	var free []uint64
-	for _, p := range c.processes {
-		if _, taken := leader.view.Region.PeerOn(p.id); !taken {
-			free = append(free, p.id)
-		}
-	}
-	if len(free) > 0 {
-		peers := leader.view.Region.Peers
-		c.move = &move{regionID, peers[c.rnd.IntN(len(peers))], c.newPeer(free[c.rnd.IntN(len(free))]), leader.view.Region.Epoch.ConfVer}
-	}
 }
 
 // diskFault damages or heals disks. Only a minority of the stores may lose a disk permanently.

@@ -22,6 +22,8 @@ type Options struct {
 	Keys        int   // shared by the clients; default 4, and a pair of keys that is written and read together
 	Ticks       int64 // length of the phase with faults, in ticks of 100 ms; default 400
 
+	FollowerReaders int // so many of the clients read from any replica
+
 	Raft   raft.Config    // of every peer
 	Limits replica.Limits // of every store. Zero fields depend on the seed; with NoFaults they are the defaults
 
@@ -51,6 +53,9 @@ const (
 	BiasRegions
 	// BiasDiskFailures has full disks, failing syncs and flipped bits. A minority of the stores may be lost.
 	BiasDiskFailures
+	// BiasAll takes turns with the other biases, while peers move all the time and replicas compare checksums. It leaves out flipped
+	// bits, because a region whose members change may not survive the loss of a store.
+	BiasAll
 )
 
 // Result describes a run.

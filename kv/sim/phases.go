@@ -129,6 +129,9 @@ func (c *Cluster) unconverged() string {
 		if m := g.state().merging; m != nil {
 			return fmt.Sprintf("region %d is neither merged into region %d nor serves again", g.id, m.Target)
 		}
+		if g.state().isJoint() {
+			return fmt.Sprintf("region %d has not left its joint configuration", g.id)
+		}
 		leader := c.leader(g.id)
 		if leader == nil {
 			return fmt.Sprintf("region %d has no leader", g.id)

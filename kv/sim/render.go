@@ -40,6 +40,8 @@ func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 		for _, n := range d.Regions {
 			readable.Data = fmt.Appendf(readable.Data, " at %q: region %d", n.Start, n.ID)
 		}
+	case command.ComputeChecksum:
+		readable.Data = []byte("compute the checksum")
 	case command.CompactLog:
 		readable.Data = fmt.Appendf(nil, "compact to %d", d.Index)
 	case command.PrepareMerge:

@@ -88,6 +88,9 @@ func (a *attempt) context() store.RequestContext {
 	return store.RequestContext{ClusterID: clusterID, StoreID: a.process.id, RegionID: a.region, Epoch: a.route.region.Epoch}
 }
 
+// anyReplica reports whether a follower may serve the request.
+func (a *attempt) anyReplica() bool { return a.call.kind == callGet && a.call.client.followerReads }
+
 // batch returns the operations of a write.
 func (c *Cluster) batch(a *attempt) *engine.Batch {
 	if a.call.kind == callCommand {
@@ -133,7 +136,7 @@ func (p *process) read(a *attempt) {
 		p.leaseRead(a)
 		return
 	}
-	p.receive(store.Read{ID: a.id, RequestContext: a.context()})
+	p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 }
 
 // leaseReadDelays are the maximum times between the check of the lease and the read.
@@ -160,7 +163,7 @@ func (p *process) leaseRead(a *attempt) {
 	defer snap.Close()
 	r := p.replica(a.region)
 	if r.view.Installs != a.leaseView.Installs || r.view.Removed {
-		p.receive(store.Read{ID: a.id, RequestContext: a.context()})
+		p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 		return
 	}
 	delete(p.waiting, a.id)

@@ -15,6 +15,8 @@
 //	17.000 transfer region 1 at 2 to 3
 //	18.000 split region 1 at 2 keys 3,4 ids 100011
 //	19.000 merge region 1 at 2 into 100011
+//	20.000 replace region 2 at 1 from 3 to 4
+//	21.000 check region 2 at 1
 //	40.000 liveness without 3
 //	# failure: one-answer: ...
 //
@@ -101,6 +103,10 @@ func (d *Decision) String() string {
 		return fmt.Sprintf("%s region %d at %d to %d", s, d.Region, d.Store, d.To)
 	case VerbChangePeer:
 		return fmt.Sprintf("%s region %d at %d %s %d on %d", s, d.Region, d.Store, d.What, d.Value, d.To)
+	case VerbReplaceVoter:
+		return fmt.Sprintf("%s region %d at %d from %d to %d", s, d.Region, d.Store, d.Value, d.To)
+	case VerbCheck:
+		return fmt.Sprintf("%s region %d at %d", s, d.Region, d.Store)
 	case VerbSplit:
 		return fmt.Sprintf("%s region %d at %d keys %s ids %d", s, d.Region, d.Store, joinKeys(d.Keys), d.Value)
 	case VerbMerge:
@@ -230,7 +236,7 @@ func (p *traceParser) decision(d *Decision) {
 		p.expect("at")
 		d.Store = p.number()
 		d.For = p.duration()
-	case VerbTransferLeader, VerbChangePeer, VerbSplit, VerbMerge:
+	case VerbTransferLeader, VerbChangePeer, VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
 		p.expect("region")
 		d.Region = p.number()
 		p.expect("at")
@@ -245,6 +251,10 @@ func (p *traceParser) decision(d *Decision) {
 // aboutRegion parses the words after a region and its store.
 func (p *traceParser) aboutRegion(d *Decision) {
 	switch d.Verb {
+	case VerbReplaceVoter:
+		p.expect("from")
+		d.Value = p.number()
+		fallthrough
 	case VerbTransferLeader:
 		p.expect("to")
 		d.To = p.number()

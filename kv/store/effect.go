@@ -18,7 +18,7 @@ import (
 //	Send        messages that promise nothing
 //	WriteLog    one write, at most one sync, for all regions
 //	Send        promises
-//	WriteData   applied entries, not synced
+//	WriteData   applied entries, not synced; a Checksum may follow each batch
 //	Answer      answers to requests
 //	Publish     new views
 //	SyncData, Stream, Install, Discard    start work in the background
@@ -42,6 +42,10 @@ type WriteLog struct {
 
 // WriteData writes a batch to the data store, Buffered. The store reuses the batch after Done.
 type WriteData struct{ Batch *engine.Batch }
+
+// Checksum computes the checksum of a region (replica.ChecksumOf). The driver takes the engine snapshot while it carries out this
+// effect, and keeps the result.
+type Checksum replica.Checksum
 
 // Answer answers requests. For a successful Read, the driver takes the engine snapshot while it carries out this effect; one
 // snapshot serves all reads.
@@ -68,6 +72,7 @@ func (Publish) effect()   {}
 func (Send) effect()      {}
 func (WriteLog) effect()  {}
 func (WriteData) effect() {}
+func (Checksum) effect()  {}
 func (Answer) effect()    {}
 func (SyncData) effect()  {}
 func (Stream) effect()    {}

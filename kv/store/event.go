@@ -40,6 +40,7 @@ type Write struct {
 type Read struct {
 	ID uint64
 	RequestContext
+	AnyReplica bool // a follower or learner may serve it, too; its answer has the term 0
 }
 
 // Cancel reports that the client has given up on a request. A pending read is answered with ErrCancelled. A pending write is
@@ -89,12 +90,27 @@ type TransferLeader struct {
 }
 
 // ChangePeer asks the leader for a membership change. The answer is nil when the change is applied here. Errors: those of package
-// region; raft.ErrConfChangePending: retry later; raft.ErrBadConfChange: the change is impossible.
+// region; raft.ErrConfChangePending, ErrNoQuorum: retry later; raft.ErrBadConfChange: the change is impossible.
 type ChangePeer struct {
 	ID uint64
 	RequestContext
 	Type raft.ConfChangeType
 	Peer region.Peer
+}
+
+// ReplaceVoter asks the leader to promote Learner and demote Voter in one joint change. The answer is nil when the joint configuration
+// is applied here; the region leaves it by itself. Errors: those of ChangePeer.
+type ReplaceVoter struct {
+	ID uint64
+	RequestContext
+	Voter, Learner region.Peer
+}
+
+// CheckConsistency asks the leader to make all replicas compute a checksum at the same index (effect Checksum). The answer is nil when
+// the entry is applied here. Errors: those of package region.
+type CheckConsistency struct {
+	ID uint64
+	RequestContext
 }
 
 // SplitRegion asks the leader to split a region at one or more keys (command.Split). The answer is nil when the split is applied
@@ -135,6 +151,29 @@ type UnknownRegion struct {
 // that requests are answered.
 type Stop struct{}
 
+// RequestOf returns the ids of a request and of its region; false if the event is not a request.
+func RequestOf(e Event) (id, regionID uint64, ok bool) {
+	switch e := e.(type) {
+	case Write:
+		return e.ID, e.RegionID, true
+	case Read:
+		return e.ID, e.RegionID, true
+	case TransferLeader:
+		return e.ID, e.RegionID, true
+	case ChangePeer:
+		return e.ID, e.RegionID, true
+	case ReplaceVoter:
+		return e.ID, e.RegionID, true
+	case CheckConsistency:
+		return e.ID, e.RegionID, true
+	case SplitRegion:
+		return e.ID, e.RegionID, true
+	case MergeRegion:
+		return e.ID, e.RegionID, true
+	}
+	return 0, 0, false
+}
+
 func (Write) event()            {}
 func (Read) event()             {}
 func (Cancel) event()           {}
@@ -146,6 +185,8 @@ func (InstallEnded) event()     {}
 func (DataSynced) event()       {}
 func (TransferLeader) event()   {}
 func (ChangePeer) event()       {}
+func (ReplaceVoter) event()     {}
+func (CheckConsistency) event() {}
 func (SplitRegion) event()      {}
 func (Used) event()             {}
 func (MergeRegion) event()      {}

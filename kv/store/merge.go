@@ -31,17 +31,6 @@ import (
 	"tinykv/kv/snapshot"
 )
 
-func (s *Store) mergeRegion(e *MergeRegion) {
-	p, err := s.find(&e.RequestContext)
-	if err == nil {
-		s.enqueue(p)
-		err = s.merge(p, e)
-	}
-	if err != nil {
-		s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
-	}
-}
-
 // merge proposes to merge a region into its neighbour, as this store has applied it.
 func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {

@@ -37,15 +37,19 @@ func (s *Store) route(e Event) {
 	case TransferLeader:
 		s.transferLeader(&e)
 	case ChangePeer:
-		s.changePeer(&e)
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ChangePeer(e.ID, &e.RequestContext, e.Type, e.Peer) })
+	case ReplaceVoter:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ReplaceVoter(e.ID, &e.RequestContext, e.Voter, e.Learner) })
+	case CheckConsistency:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.CheckConsistency(e.ID, &e.RequestContext) })
 	case SplitRegion:
-		s.splitRegion(&e)
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
 	case Used:
 		if p := s.byRegion[e.RegionID]; p != nil {
 			s.wake(p)
 		}
 	case MergeRegion:
-		s.mergeRegion(&e)
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.merge(p, &e) })
 	case CurrentRegion:
 		s.currentRegion(&e.Region)
 	case UnknownRegion:
@@ -96,7 +100,9 @@ func (s *Store) write(e *Write) {
 
 func (s *Store) read(e *Read) {
 	p, err := s.find(&e.RequestContext)
-	if err == nil {
+	if err == nil && e.AnyReplica {
+		err = p.ReplicaRead(e.ID, &e.RequestContext)
+	} else if err == nil {
 		err = p.Read(e.ID, &e.RequestContext)
 	}
 	if err != nil {
@@ -116,14 +122,15 @@ func (s *Store) transferLeader(e *TransferLeader) {
 	s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
 }
 
-func (s *Store) changePeer(e *ChangePeer) {
-	p, err := s.find(&e.RequestContext)
+// proposeAdmin lets the peer that a request is for propose an admin command, and answers the request if that fails.
+func (s *Store) proposeAdmin(id uint64, rc *RequestContext, propose func(p *peer) error) {
+	p, err := s.find(rc)
 	if err == nil {
 		s.enqueue(p)
-		err = p.ChangePeer(e.ID, &e.RequestContext, e.Type, e.Peer)
+		err = propose(p)
 	}
 	if err != nil {
-		s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
+		s.answer(id, s.nameNeighbours(err, rc.Epoch.Version+1))
 	}
 }
 
@@ -236,20 +243,11 @@ func (s *Store) installEnded(e *InstallEnded) {
 
 // rejectEvent answers a request to a store that has stopped.
 func (s *Store) rejectEvent(e Event) {
-	busy := &region.BusyError{Reason: "it is stopping"}
-	switch e := e.(type) {
-	case Write:
-		s.answer(e.ID, busy)
-	case Read:
-		s.answers = append(s.answers, replica.Answer{ID: e.ID, Read: true, Err: busy})
-	case TransferLeader:
-		s.answer(e.ID, busy)
-	case ChangePeer:
-		s.answer(e.ID, busy)
-	case SplitRegion:
-		s.answer(e.ID, busy)
-	case MergeRegion:
-		s.answer(e.ID, busy)
+	if id, _, ok := RequestOf(e); ok {
+		_, read := e.(Read)
+		s.answers = append(s.answers, replica.Answer{ID: id, Read: read, Err: &region.BusyError{Reason: "it is stopping"}})
+	}
+	switch e.(type) {
 	case Receive, SnapshotReceived:
 		s.stats.Refused[replica.Stopped]++
 	}

@@ -43,17 +43,6 @@ type unsyncedChange struct {
 	wanted   bool   // a snapshot has come for the region, so a sync must start
 }
 
-func (s *Store) splitRegion(e *SplitRegion) {
-	p, err := s.find(&e.RequestContext)
-	if err == nil {
-		s.enqueue(p)
-		err = s.split(p, e)
-	}
-	if err != nil {
-		s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
-	}
-}
-
 // split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id of a new one.
 func (s *Store) split(p *peer, e *SplitRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {

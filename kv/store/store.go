@@ -51,6 +51,8 @@ var (
 	ErrCorrupt = errors.New("store: corrupt")
 	// ErrCancelled : the request was cancelled and had no effect.
 	ErrCancelled = replica.ErrCancelled
+	// ErrNoQuorum : after the membership change, the voters that respond would be no majority. Try again later.
+	ErrNoQuorum = replica.ErrNoQuorum
 	// ErrBadMerge : the regions can't be merged like this. The text says why.
 	ErrBadMerge = replica.ErrBadMerge
 	// ErrBadSplit : the region can't be split like this, and never will. The text says why.

@@ -4,6 +4,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"tinykv/kv/engine"
@@ -96,10 +97,14 @@ func (s *Store) gather() []Effect {
 		if p.awake && p.CanHibernate() {
 			s.hibernateLeader(p)
 		}
+		answered := len(w.Answers)
 		if err := p.Ready(w); err != nil {
 			s.fail(err)
 			s.abortTurn()
 			return nil
+		}
+		for i := answered; i < len(w.Answers); i++ {
+			w.Answers[i].RegionID = p.RegionID()
 		}
 		s.removeMerged(p, w)
 		s.turn.processed = append(s.turn.processed, p)
@@ -115,8 +120,19 @@ func (s *Store) gather() []Effect {
 	for i := range w.Answers[direct:] {
 		a := &w.Answers[direct+i]
 		a.Err = s.nameNeighbours(a.Err, 0)
+		if a.Read && a.Err == nil && s.byRegion[a.RegionID] == nil { // a merge in this turn changes or deletes the keys before the answer
+			a.Err, a.Term = &region.NotFoundError{RegionID: a.RegionID}, 0
+		}
 	}
-	return s.effects(w)
+	return insertChecksums(s.effects(w), w.Checksums)
+}
+
+// insertChecksums inserts each checksum right after the write of its batch.
+func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
+	for _, c := range checksums {
+		list = slices.Insert(list, 1+slices.Index(list, Effect(WriteData{c.After})), Effect(Checksum(c)))
+	}
+	return list
 }
 
 // effects turns work into effects, in the order of the fields of replica.Work:

@@ -61,6 +61,14 @@ func FormatEntry(e *raft.Entry) string {
 			name += fmt.Sprintf(" split at %s: region %d", formatBytes(r.Start), r.ID)
 		}
 		return name
+	case command.PrepareMerge:
+		return fmt.Sprintf("%s PrepareMerge into region %d at epoch %v", name, c.Target, c.TargetEpoch)
+	case command.CommitMerge:
+		return fmt.Sprintf("%s CommitMerge of region %d, prepared at %d/%d", name, c.Source, c.Index, c.Term)
+	case command.RollbackMerge:
+		return fmt.Sprintf("%s RollbackMerge of %d/%d", name, c.Index, c.Term)
+	case command.ComputeChecksum:
+		return name + " ComputeChecksum"
 	case command.CompactLog:
 		return fmt.Sprintf("%s CompactLog %d/%d", name, c.Index, c.Term)
 	}

@@ -102,12 +102,22 @@ func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request
 }
 
 // Read requests to read keys of one region. Without keys it reads nothing from region 1.
-func (s *Store) Read(keys ...string) *Request {
+func (s *Store) Read(keys ...string) *Request { return s.read(store.Read{}, keys) }
+
+// ReplicaRead is a Read that a follower may serve.
+func (s *Store) ReplicaRead(keys ...string) *Request {
+	return s.read(store.Read{AnyReplica: true}, keys)
+}
+
+func (s *Store) read(e store.Read, keys []string) *Request {
 	rc := s.Context()
 	if len(keys) > 0 {
 		rc.RegionID = s.Cluster.RegionOf(keys[0])
 	}
-	r := s.Request(fmt.Sprintf("read %q", keys), func(id uint64) store.Event { return store.Read{ID: id, RequestContext: rc} })
+	r := s.Request(fmt.Sprintf("read %q", keys), func(id uint64) store.Event {
+		e.ID, e.RequestContext = id, rc
+		return e
+	})
 	r.keys = keys
 	return r
 }
@@ -132,6 +142,14 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 	id := regionOr1(regionID)
 	return s.Request(fmt.Sprintf("%v peer %v of region %d", kind, peer, id), func(request uint64) store.Event {
 		return store.ChangePeer{ID: request, RequestContext: s.Context(id), Type: kind, Peer: peer}
+	})
+}
+
+// ReplaceVoter requests a joint change of a region: the learner on one store replaces the voter on another.
+func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
+	id := regionOr1(regionID)
+	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to), func(request uint64) store.Event {
+		return store.ReplaceVoter{ID: request, RequestContext: s.Context(id), Voter: Peer(id, from), Learner: Peer(id, to)}
 	})
 }
 

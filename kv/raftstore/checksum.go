@@ -1,0 +1,60 @@
+// The driver's part of a consistency check: it computes checksums, and keeps the last one of each region.
+
+package raftstore
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+)
+
+// Checksum is the result of a consistency check on one replica.
+type Checksum struct {
+	Index uint64 // of the region's log
+	Sum   uint64
+	Err   error // the data could not be read
+}
+
+// checksumJob computes a checksum.
+type checksumJob struct {
+	cancel context.CancelFunc
+	result atomic.Pointer[Checksum] // nil while it runs
+}
+
+// CheckConsistency makes all replicas of a region that this store leads compute a checksum at the same index. It returns nil when this
+// one has begun. Errors: those of package region, that of ctx.
+func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error {
+	return s.propose(ctx, store.CheckConsistency{ID: s.nextID.Add(1), RequestContext: store.RequestContext{RegionID: regionID}}, 0)
+}
+
+// Checksum returns the result of a region's last consistency check; nil if there was none since the start, or if it still runs.
+func (s *RaftStore) Checksum(regionID uint64) *Checksum {
+	if job, ok := s.checksums.Load(regionID); ok {
+		return job.(*checksumJob).result.Load()
+	}
+	return nil
+}
+
+// startChecksum takes an engine snapshot and computes its checksum in the background. It cancels the previous job of the region.
+func (l *loop) startChecksum(e store.Checksum) error {
+	data, err := l.opts.Data.Snapshot()
+	if err != nil {
+		return fmt.Errorf("read the data: %w", err)
+	}
+	ctx, cancel := context.WithCancel(l.background.ctx)
+	job := &checksumJob{cancel: cancel}
+	if previous, ok := l.checksums.Swap(e.RegionID, job); ok {
+		previous.(*checksumJob).cancel()
+	}
+	l.background.start(func() {
+		defer cancel()
+		defer data.Close()
+		if sum, err := replica.ChecksumOf(ctx, data, e.Range); ctx.Err() == nil {
+			job.result.Store(&Checksum{Index: e.Index, Sum: sum, Err: err})
+		}
+	})
+	return nil
+}

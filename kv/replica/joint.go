@@ -1,0 +1,134 @@
+// Joint membership changes (Raft §6), and the quorum that every change must leave.
+//
+// To move a replica from store 3 to store 4, one entry promotes the learner there and demotes the voter here:
+//
+//	                     store 1   store 2   store 3          store 4
+//	add a learner        Voter     Voter     Voter            Learner
+//	ReplaceVoter         Voter     Voter     DemotingVoter    IncomingVoter    quorum: two of {1 2 3} and two of {1 2 4}
+//	raft's own entry     Voter     Voter     Learner          Voter
+//	remove the learner   Voter     Voter                      Voter
+//
+// With two simple changes the region would have four voters in between, and need three. If stores 3 and 4 are in one zone, and that
+// zone fails, such a region stops. The joint configuration still has both of its majorities.
+//
+// The leader leaves the joint configuration as soon as it has applied it, so no region depends on the scheduler for that. Raft's entry
+// adds and removes no peer, and ConfVer stays. A split copies the roles, and each new region leaves the joint configuration by itself.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// ErrNoQuorum : after the membership change, the voters that respond would be no majority. Try again when their stores are back. A
+// leader that has hibernated needs a round of heartbeats to find out which voters respond.
+var ErrNoQuorum = errors.New("the change would leave no majority of voters that respond")
+
+// Role says in which majorities a peer counts.
+type Role uint8
+
+// The roles. The last two exist only in a joint configuration.
+const (
+	Voter         Role = iota // in all
+	Learner                   // in none
+	IncomingVoter             // in that of the new voters; a Voter afterwards
+	DemotingVoter             // in that of the old voters; a Learner afterwards
+)
+
+// Role returns the role of one of the region's peers.
+func (v *View) Role(peerID uint64) Role {
+	switch {
+	case slices.Contains(v.Learners, peerID):
+		return Learner
+	case v.Joint == nil:
+		return Voter
+	case !slices.Contains(v.Joint.VotersOutgoing, peerID):
+		return IncomingVoter
+	case !slices.Contains(v.Joint.Voters, peerID):
+		return DemotingVoter
+	}
+	return Voter
+}
+
+// joint returns a copy of the configuration if it is joint, and otherwise nil.
+func (r *Replica) joint() *raft.ConfState {
+	if len(r.conf.VotersOutgoing) == 0 {
+		return nil
+	}
+	conf := r.conf
+	return &conf
+}
+
+// ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns nil, the request with this id is
+// answered when this peer has entered the joint configuration. An error is the answer, and nothing was proposed: those of CheckLeader,
+// raft.ErrBadConfChange if the peers have other roles, and those of proposeChange.
+//
+// The voter may be this leader. It stays a member, and transfers leadership when it has lost its vote.
+func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner region.Peer) error {
+	switch err := r.CheckLeader(rc); {
+	case err != nil:
+		return err
+	case !slices.Contains(r.region.Peers, learner) || !slices.Contains(r.conf.Learners, learner.ID):
+		return fmt.Errorf("%w: peer %v is not a learner; add it as one first", raft.ErrBadConfChange, learner)
+	case !slices.Contains(r.region.Peers, voter) || !slices.Contains(r.conf.Voters, voter.ID):
+		return fmt.Errorf("%w: peer %v is not a voter", raft.ErrBadConfChange, voter)
+	}
+	return r.proposeChange(id, learner, raft.ConfChangeSingle{Type: raft.ConfChangeAddNode, NodeID: learner.ID},
+		raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: voter.ID})
+}
+
+// proposeChange proposes changes, of which the first is about peer. Errors: ErrNoQuorum, those of propose.
+func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
+	if err := r.checkLiveQuorum(changes); err != nil {
+		return err
+	}
+	change := memberChange{epoch: r.region.Epoch, peer: peer}
+	return r.propose(id, r.node.ProposeConfChange(raft.ConfChange{Changes: changes, Context: change.encode()}))
+}
+
+// checkLiveQuorum returns ErrNoQuorum if the changes lead to other voters, of which no majority responds. Such a region could not even
+// commit the change that repairs it.
+func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
+	voters := slices.Clone(r.conf.Voters)
+	for _, c := range changes {
+		voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.NodeID })
+		if c.Type == raft.ConfChangeAddNode {
+			voters = append(voters, c.NodeID)
+		}
+	}
+	silent := slices.DeleteFunc(slices.Clone(voters), r.responds)
+	if slices.Equal(voters, r.conf.Voters) || 2*len(silent) < len(voters) {
+		return nil
+	}
+	return fmt.Errorf("%w: peers %v of %v are silent", ErrNoQuorum, silent, voters)
+}
+
+// contact is the time of the last message from a member.
+type contact struct {
+	peerID uint64
+	at     time.Duration
+}
+
+// recordContact records that a message has come from a peer.
+func (r *Replica) recordContact(from region.Peer) {
+	if i := slices.IndexFunc(r.contacts, func(c contact) bool { return c.peerID == from.ID }); i >= 0 {
+		r.contacts[i].at = r.tickedAt
+	} else if slices.Contains(r.region.Peers, from) {
+		r.contacts = append(slices.DeleteFunc(r.contacts, r.isOld), contact{from.ID, r.tickedAt})
+	}
+}
+
+// responds reports whether a peer is this one, or has sent a message within the last election timeout.
+func (r *Replica) responds(peerID uint64) bool {
+	return peerID == r.peer.ID || slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == peerID && !r.isOld(c) })
+}
+
+func (r *Replica) isOld(c contact) bool {
+	return r.tickedAt-c.at > time.Duration(r.cfg.Raft.ElectionTicks)*r.cfg.TickInterval
+}
