@@ -81,7 +81,7 @@ var directions = map[string][]string{
 	"kv/client":     {"kv/client/percolator", "kv/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
 	"kv/admin":      {"kv/region", "kv/security", "scheduler/client"},
 	"kv/shell":      {"kv/admin", "kv/region", "kv/client", "kv/mvcc/...", "kv/txn", "scheduler/client"},
-	"kv/node":       {"kv/...", "raft", "proto/kvrpcpb", "scheduler/client", "scheduler/node"},
+	"kv/node":       {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/play":       {"kv/admin", "kv/listener", "scheduler/balance", "scheduler/node", "scheduler/server"},
 	"kv/play/page":  {"kv/admin", "kv/play", "kv/region", "kv/shell", "scheduler/client"},
 	"kv":            {"kv/admin", "kv/client", "kv/engine/open", "kv/node", "kv/play", "kv/play/page", "kv/security", "kv/shell", "raft"},

@@ -70,6 +70,10 @@ func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error
 	if err := r.command(ctx, regionID, "/peers/remove", "store", storeID); err != nil {
 		return err
 	}
+	return r.awaitRemoval(ctx, regionID, peer)
+}
+
+func (r Regions) awaitRemoval(ctx context.Context, regionID uint64, peer region.Peer) error {
 	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
 		if slices.Contains(info.Region.Peers, peer) {
 			return fmt.Errorf("%w: the scheduler still sees peer %v", ErrRetry, peer)
@@ -90,10 +94,19 @@ func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
 	if hasPeer(&info, to) {
 		return fmt.Errorf("region %d has a replica on store %d already: remove the one on store %d instead", regionID, to, from)
 	}
-	if err := r.AddPeer(ctx, regionID, to); err != nil {
+	if err := r.move(ctx, &info, from, to); err != nil || info.Leader.StoreID != from {
 		return err
 	}
-	return r.leave(ctx, regionID, from, to)
+	return r.TransferLeader(ctx, regionID, to)
+}
+
+// move lets the leader move a replica by a joint change.
+func (r Regions) move(ctx context.Context, info *scheduler.RegionInfo, from, to uint64) error {
+	if err := r.send(ctx, info.Region.ID, "/peers/move", map[string]uint64{"from": from, "store": to}); err != nil {
+		return err
+	}
+	old, _ := info.Region.PeerOn(from)
+	return r.awaitRemoval(ctx, info.Region.ID, old)
 }
 
 // Merge merges a region into its neighbour, the target. First it moves the region's replicas to the stores of the target.
@@ -123,18 +136,20 @@ func (r Regions) place(ctx context.Context, regionID uint64, like region.Region)
 	if err != nil {
 		return err
 	}
+	extra := slices.DeleteFunc(slices.Clone(info.Region.Peers), func(p region.Peer) bool { _, stays := like.PeerOn(p.StoreID); return stays })
 	for _, p := range like.Peers {
-		if hasPeer(&info, p.StoreID) {
-			continue
+		switch {
+		case hasPeer(&info, p.StoreID):
+		case len(extra) > 0:
+			err, extra = r.move(ctx, &info, extra[0].StoreID, p.StoreID), extra[1:]
+		default:
+			err = r.AddPeer(ctx, regionID, p.StoreID)
 		}
-		if err := r.AddPeer(ctx, regionID, p.StoreID); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	for _, p := range info.Region.Peers {
-		if _, stays := like.PeerOn(p.StoreID); stays {
-			continue
-		}
+	for _, p := range extra {
 		if err := r.leave(ctx, regionID, p.StoreID, like.Peers[0].StoreID); err != nil {
 			return err
 		}
@@ -171,7 +186,15 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 
 // command gives the leader of a region a command with an argument, and returns when the leader has carried it out.
 func (r Regions) command(ctx context.Context, regionID uint64, path, name string, value uint64) error {
-	args := url.Values{"region": {strconv.FormatUint(regionID, 10)}, name: {strconv.FormatUint(value, 10)}}
+	return r.send(ctx, regionID, path, map[string]uint64{name: value})
+}
+
+// send is command with any number of arguments.
+func (r Regions) send(ctx context.Context, regionID uint64, path string, ids map[string]uint64) error {
+	args := url.Values{"region": {strconv.FormatUint(regionID, 10)}}
+	for name, id := range ids {
+		args.Set(name, strconv.FormatUint(id, 10))
+	}
 	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
 		if info.Leader == (region.Peer{}) {
 			return fmt.Errorf("%w: region %d has no leader", ErrRetry, regionID)

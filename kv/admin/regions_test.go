@@ -72,6 +72,10 @@ func (c *testCluster) serve(id uint64, w http.ResponseWriter, r *http.Request) {
 	case "/peers/add":
 		c.asked = 0
 		c.region.Peers = append(c.region.Peers, region.Peer{ID: 70 + store, StoreID: store})
+	case "/peers/move":
+		assert.Equal(c.t, "1", r.FormValue("from"))
+		c.region.Peers = append(c.region.Peers[1:], region.Peer{ID: 70 + store, StoreID: store})
+		c.leader, c.reported = 2, 2
 	case "/peers/remove":
 		if store == c.leader {
 			http.Error(w, "it leads", http.StatusConflict)
@@ -113,11 +117,24 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-func TestMoveOfTheLeaderAddsTransfersAndRemoves(t *testing.T) {
+func TestAddPeerWaitsForTheVote(t *testing.T) {
+	c := newTestCluster(t)
+	require.NoError(t, Regions{Scheduler: c}.AddPeer(step(t), 7, 4))
+	assert.GreaterOrEqual(t, c.asked, 3*len(c.servers))
+}
+
+func TestLeadershipMovesWithItsReplica(t *testing.T) {
 	c := newTestCluster(t)
 	require.NoError(t, Regions{Scheduler: c}.Move(step(t), 7, 1, 4))
-	assert.Equal(t, []string{"/peers/add 4", "/leader 4", "/peers/remove 1"}, c.commands)
-	assert.GreaterOrEqual(t, c.asked, 3*len(c.servers), "the new replica has a vote before it is to lead")
+	assert.Equal(t, []string{"/peers/move 4", "/leader 4"}, c.commands)
+}
+
+func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
+	for _, indexes := range [][2]uint64{{9, 9}, {9, 10}, {10, 11}} {
+		replicas := []RegionStatus{{Checksum: Checksum{Index: indexes[0]}}, {Checksum: Checksum{Index: indexes[1]}}}
+		_, err := compare([]uint64{1, 2}, replicas, 9)
+		assert.ErrorIs(t, err, ErrRetry, "at %v", indexes)
+	}
 }
 
 func TestImpossibleMovesAreRefused(t *testing.T) {

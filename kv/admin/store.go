@@ -43,6 +43,8 @@ type RegionStatus struct {
 	Last        uint64   `json:"last"`
 	Installing  bool     `json:"installing,omitempty"` // a snapshot
 
+	Checksum Checksum `json:"checksum,omitzero"`
+
 	// Size and Keys are estimates of the leader; other replicas have none.
 	Size uint64 `json:"size,omitempty"` // bytes
 	Keys uint64 `json:"keys,omitempty"`

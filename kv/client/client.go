@@ -43,6 +43,10 @@ type Options struct {
 	Batch       bool
 	Connections int // to each store; 0 means DefaultConnections
 
+	// FollowerReads sends gets and scans to followers. They see the same data as on the leader. It takes the work of reading off the
+	// leader, and costs a round trip between the stores, or two in a transaction.
+	FollowerReads bool
+
 	Seed        uint64            // of the backoff; 0: random
 	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
 }
@@ -74,6 +78,8 @@ type Client struct {
 	ctx       context.Context // ends with Close
 	close     context.CancelFunc
 
+	followerReads bool // see Options
+
 	unfinished *semaphore.Weighted // held by transactions that release their locks
 
 	seedMu sync.Mutex // guards seeds
@@ -81,8 +87,9 @@ type Client struct {
 
 	mu        sync.Mutex // guards all below
 	cache     cache
-	addresses map[uint64]string // of stores; the first request gets all
-	moved     map[uint64]bool   // stores that may have another address now
+	addresses map[uint64]string    // of stores; the first request gets all
+	moved     map[uint64]bool      // stores that may have another address now
+	failedAt  map[uint64]time.Time // by store: the last follower read without a response
 }
 
 // transport sends one request to the store at an address. Network errors are gRPC statuses. An error that is or wraps unsent
@@ -107,6 +114,7 @@ func New(opts Options) (*Client, error) {
 	c := &Client{
 		scheduler: pd, stores: newConnections(opts), seeds: rand.New(rand.NewPCG(opts.Seed, 1)),
 		addresses: map[uint64]string{}, moved: map[uint64]bool{}, unfinished: semaphore.NewWeighted(maxUnfinished),
+		followerReads: opts.FollowerReads, failedAt: map[uint64]time.Time{},
 	}
 	c.ctx, c.close = context.WithCancel(context.Background())
 	return c, nil

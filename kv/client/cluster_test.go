@@ -244,7 +244,7 @@ func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*er
 		return &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: kv.GetRegionId()}}, nil
 	}
 	r := f.cluster.regions[i]
-	if leader := f.cluster.leaders[r.ID]; leader != f.id {
+	if leader := f.cluster.leaders[r.ID]; leader != f.id && !kv.GetReplicaRead() {
 		peer, _ := r.PeerOn(leader)
 		return &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: r.ID, Leader: regionpb.FromPeer(peer)}}, nil
 	}

@@ -46,5 +46,5 @@
 //
 // # What it leaves out
 //
-// Reads from followers.
+// Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may serve a read.
 package client

@@ -46,6 +46,11 @@ type outcome struct {
 
 // sendOnce sends a request to the cached leader once, and updates the cache from the response.
 func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder) outcome {
+	if c.followerReads {
+		if res, served := c.readFromFollower(ctx, at, build); served {
+			return outcome{res: res}
+		}
+	}
 	addr, err := c.storeAddress(ctx, at.peer.StoreID)
 	if errors.Is(err, scheduler.ErrUnknownStore) {
 		c.updateCache(at, errorAction{invalidateRegion: true})
@@ -55,10 +60,7 @@ func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder)
 		c.markUnreachable(at) // the address of the next peer may be known
 		return outcome{err: err, retry: true, reason: unreachable}
 	}
-	rc := &kvrpcpb.Context{
-		RegionId: at.region.ID, RegionEpoch: regionpb.FromEpoch(at.region.Epoch), Peer: regionpb.FromPeer(at.peer),
-		ClusterId: c.scheduler.ClusterID(),
-	}
+	rc := c.requestContext(at)
 	req := build(at, rc)
 	attemptCtx, cancel := ctx, func() {}
 	if !req.slow {
@@ -93,6 +95,13 @@ func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder)
 			reason: noLeader}
 	}
 	return outcome{res: res}
+}
+
+func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
+	return &kvrpcpb.Context{
+		RegionId: at.region.ID, RegionEpoch: regionpb.FromEpoch(at.region.Epoch), Peer: regionpb.FromPeer(at.peer),
+		ClusterId: c.scheduler.ClusterID(),
+	}
 }
 
 // sendFailed returns the outcome of an attempt without a response.

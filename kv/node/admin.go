@@ -3,11 +3,13 @@
 //	POST /leader?store=2         transfer the leadership to store 2
 //	POST /peers/add?store=4      add a replica on store 4
 //	POST /peers/remove?store=3   remove the replica on store 3
+//	POST /peers/move?from=3&store=4   make the next step of a move from store 3 to store 4
+//	POST /check?region=7         start a consistency check of region 7; /status has the checksums
 //	POST /merge?region=7&into=1  merge region 7 into its neighbour, region 1
 //	POST /faults/cut?store=2     with Config.Faults: cut the connection to store 2
 //	POST /faults/heal?store=2    with Config.Faults: restore it
 //
-// The first three concern all regions that this store leads, or a single one with &region=7. The status 503 means that the store
+// The first four concern all regions that this store leads, or a single one with &region=7. The status 503 means that the store
 // can't do it at present: it does not lead the region, or another change is in progress.
 //
 // A new replica gets a vote when it has the data. So it does not make up for a dead one at once: to replace a dead store, remove it
@@ -23,6 +25,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"tinykv/kv/admin"
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/raft"
@@ -33,6 +36,8 @@ func (s *replicatedStore) registerAdmin(page *http.ServeMux) {
 	page.HandleFunc("POST /leader", s.forEachLed(s.transferLeader))
 	page.HandleFunc("POST /peers/add", s.forEachLed(s.addPeer))
 	page.HandleFunc("POST /peers/remove", s.forEachLed(s.removePeer))
+	page.HandleFunc("POST /peers/move", s.move)
+	page.HandleFunc("POST /check", s.check)
 	page.HandleFunc("POST /merge", s.merge)
 	if s.faults {
 		page.HandleFunc("POST /faults/cut", withStore(func(_ *http.Request, id uint64) error { s.transport.Cut(id); return nil }))
@@ -72,6 +77,27 @@ func (s *replicatedStore) merge(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "name two regions: ?region=ID&into=ID", http.StatusBadRequest)
 }
 
+func (s *replicatedStore) check(w http.ResponseWriter, r *http.Request) {
+	id, err := strconv.ParseUint(r.FormValue("region"), 10, 64)
+	if err != nil {
+		http.Error(w, "name a region: ?region=ID", http.StatusBadRequest)
+		return
+	}
+	respond(w, s.CheckConsistency(r.Context(), id))
+}
+
+// checksum returns the result of a region's last consistency check; the zero value if there is none.
+func (s *replicatedStore) checksum(regionID uint64) admin.Checksum {
+	switch c := s.Checksum(regionID); {
+	case c == nil:
+		return admin.Checksum{}
+	case c.Err != nil:
+		return admin.Checksum{Index: c.Index, Error: c.Err.Error()}
+	default:
+		return admin.Checksum{Index: c.Index, Sum: fmt.Sprintf("%016x", c.Sum)}
+	}
+}
+
 var errNotLeader = errors.New("this store leads no such region: ask the leader, which /status names")
 
 // httpStatus returns the status for the error of a command: whether the same command can succeed later.
@@ -81,7 +107,8 @@ func httpStatus(err error) int {
 		busy      *region.BusyError
 		changed   *region.EpochNotMatchError
 	)
-	if errors.Is(err, errNotLeader) || errors.Is(err, raft.ErrConfChangePending) ||
+	if errors.Is(err, errNotLeader) || errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, errMoving) ||
+		errors.Is(err, replica.ErrNoQuorum) ||
 		errors.Is(err, raft.ErrBadTransfer) || // to a learner, which may get a vote soon
 		errors.As(err, &notLeader) || errors.As(err, &busy) || errors.As(err, &changed) {
 		return http.StatusServiceUnavailable

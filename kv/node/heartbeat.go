@@ -132,6 +132,9 @@ func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
 	last, pending := h.regions[v.Region.ID], append(h.pendingLearners(v), v.Pending...)
 	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(pending), down: len(v.Down), sent: last.sent}
+	if v.Joint != nil || v.Role(v.Peer.ID) == replica.Learner {
+		return last, nil // a joint change ends by itself, and until then the region could execute no order
+	}
 	if next == last && time.Since(last.sent) < heartbeatInterval {
 		return last, nil
 	}

@@ -287,6 +287,9 @@ func (n *Node) serve(s storage, p ports) {
 		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.TLS.DialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
 		options.Deadlock = deadlocks.Detect
+		others := &otherStores{scheduler: n.membership.scheduler, tls: n.cfg.TLS}
+		n.onClose(others.close)
+		options.Connect = others.connect
 	}
 	service := server.New(s, options)
 	service.SetSafePoint(n.membership.safePoint)

@@ -7,6 +7,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,8 +25,22 @@ const (
 	silentInterval  = 3 * time.Second        // between two questions to the scheduler about peers without a leader
 )
 
-// execute implements storage.
+// execute implements storage. A leader that has hibernated doesn't know at once which voters respond, so it tries again.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
+	for {
+		err := s.executeOnce(ctx, o)
+		if !errors.Is(err, replica.ErrNoQuorum) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(learnerInterval):
+		}
+	}
+}
+
+func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
 	views := s.Views()
 	i := slices.IndexFunc(views, func(v replica.View) bool {
 		return v.Region.ID == o.RegionID && v.Leads() && v.Region.Epoch == o.Epoch
@@ -38,6 +53,12 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	case client.AddLearner:
 		return s.ChangePeer(ctx, rc, raft.ConfChangeAddLearner, o.Peer)
 	case client.Promote:
+		if s.isMoving(o.RegionID) {
+			return errMoving
+		}
+		if o.Demote != (region.Peer{}) {
+			return s.ReplaceVoter(ctx, rc, o.Demote, o.Peer)
+		}
 		return s.ChangePeer(ctx, rc, raft.ConfChangeAddNode, o.Peer)
 	case client.Remove:
 		return s.ChangePeer(ctx, rc, raft.ConfChangeRemoveNode, o.Peer)

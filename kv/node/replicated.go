@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type replicatedStore struct {
 	sizes      *regionSizes
 	windows    atomic.Pointer[windows]
 	faults     bool
+	moves      sync.Map // region id -> the time of the last request to move a replica
 }
 
 func (n *Node) openReplicated(ctx context.Context) (storage, error) {

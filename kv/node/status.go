@@ -42,6 +42,9 @@ func (n *Node) status(s storage) (admin.Status, error) {
 				r.Stores = append(r.Stores, p.StoreID)
 			}
 		}
+		if replicated, ok := s.(*replicatedStore); ok {
+			r.Checksum = replicated.checksum(r.ID)
+		}
 		if v.Leads() {
 			size, err := s.regionSize(v.Region)
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/kv/store"
+	"tinykv/raft"
 )
 
 // maxRegionGauges is how many regions have gauges of their own.
@@ -48,7 +49,8 @@ func NewMetrics() *Metrics {
 		reads: vector("reads_total", "Reads, by the way in which the leader confirmed its leadership: lease, index.",
 			"way"),
 		answers: vector("answers_total",
-			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, other.", "outcome"),
+			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, bad_split, bad_merge, "+
+				"bad_change, no_quorum, other.", "outcome"),
 		snapshots: vector("snapshots_total", "Snapshots: sent, send_failed, received, installed.", "what"),
 	}
 	m.byLease, m.byIndex = m.reads.WithLabelValues("lease"), m.reads.WithLabelValues("index")
@@ -180,6 +182,7 @@ func outcome(err error) string {
 		stale        *region.StaleCommandError
 		undetermined *region.UndeterminedError
 		busy         *region.BusyError
+		epoch        *region.EpochNotMatchError
 	)
 	switch {
 	case errors.As(err, &notLeader):
@@ -190,6 +193,16 @@ func outcome(err error) string {
 		return "undetermined"
 	case errors.As(err, &busy):
 		return "busy"
+	case errors.As(err, &epoch):
+		return "epoch_not_match"
+	case errors.Is(err, store.ErrBadSplit):
+		return "bad_split"
+	case errors.Is(err, store.ErrBadMerge):
+		return "bad_merge"
+	case errors.Is(err, raft.ErrBadConfChange):
+		return "bad_change"
+	case errors.Is(err, store.ErrNoQuorum):
+		return "no_quorum"
 	}
 	return "other"
 }

@@ -83,6 +83,7 @@ func (s *Server) readModifyWrite(ctx context.Context, rc *kvrpcpb.Context, cfNam
 func (s *Server) evaluate(
 	ctx context.Context, rc *kvrpcpb.Context, cf engine.CF, f evaluator,
 ) (*engine.Batch, *kvrpcpb.Context, error) {
+	rc = leaderOnly(rc)
 	snap, err := s.storage.Snapshot(ctx, rc)
 	if err != nil {
 		return nil, nil, err

@@ -30,6 +30,9 @@ type Options struct {
 	// Deadlock returns a lockwait.DeadlockError if a request that waits for a lock of the transaction lockedBy waits for itself, through
 	// requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks within this store are found.
 	Deadlock func(ctx context.Context, w lockwait.Wait, lockedBy uint64) error
+
+	// Connect returns a client of another store. Without it, only leaders serve the reads of transactions.
+	Connect func(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error)
 }
 
 const defaultMaxRequests = 4096
@@ -51,6 +54,8 @@ type Server struct {
 	safePoint   atomic.Uint64                                      // see SetSafePoint
 	deadlock    func(context.Context, lockwait.Wait, uint64) error // see Options
 
+	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
+
 	stopOnce sync.Once
 	stopping chan struct{} // closed by Stop
 }
@@ -68,6 +73,7 @@ func New(storage Storage, options Options) *Server {
 		memory:      newResponseMemory(responseBytes),
 		rawOnly:     options.RawOnly,
 		deadlock:    options.Deadlock,
+		connect:     options.Connect,
 		stopping:    make(chan struct{}),
 	}
 	if s.clock == nil {

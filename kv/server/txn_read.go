@@ -89,7 +89,7 @@ func (s *Server) readAt(
 		TS: ts, Resolved: rc.GetResolvedLocks(), Committed: rc.GetCommittedLocks(),
 		IgnoreLocks: rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
 	}
-	return s.readSnapshot(ctx, rc, func(snap engine.Snapshot) error {
+	return s.readAnyReplica(ctx, rc, ts, func(snap engine.Snapshot) error {
 		if err := s.checkSafePoint(ts); err != nil {
 			return err
 		}

@@ -34,6 +34,8 @@ func regionCommands() []command {
 		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
 		{name: "move", args: "REGION FROM TO", min: 3, max: 3, short: "move a replica of a region to another store",
 			example: []string{"move 1 2 4"}, run: runMove},
+		{name: "check", args: "REGION", min: 1, max: 1, short: "compare the data of a region's replicas",
+			long: "Each replica computes a checksum at the same index of the log.", example: []string{"check 1"}, run: runCheck},
 	}
 }
 
@@ -63,6 +65,15 @@ func runMove(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, err
 	}
 	return okResult{true}, s.opts.Regions.Move(ctx, ids[0], ids[1], ids[2])
+}
+
+func runCheck(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args)
+	if err != nil {
+		return nil, err
+	}
+	agreed, err := s.opts.Regions.Check(ctx, ids[0])
+	return textResult{fmt.Sprintf("all replicas have the checksum %s at index %d", agreed.Sum, agreed.Index)}, err
 }
 
 func parseIDs(words [][]byte) (ids []uint64, err error) {

@@ -42,6 +42,10 @@ func (m *memoryCluster) Merge(_ context.Context, region, target uint64) error {
 	return m.record("merge", region, target)
 }
 
+func (m *memoryCluster) Check(_ context.Context, region uint64) (admin.Checksum, error) {
+	return admin.Checksum{Index: 9, Sum: "c0ffee"}, m.record("check", region)
+}
+
 func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	m.splitKeys = keys
 	return []uint64{11, 12}[:len(keys)-1], 100, m.failed
@@ -71,7 +75,7 @@ func TestBoundariesAreShownDecoded(t *testing.T) {
 func TestRegionCommands(t *testing.T) {
 	m := newMemoryCluster()
 	got := runLines(t, m, "split a g p", "split a", "transfer 2 3", "add-peer 2 4", "remove-peer 2 1",
-		"move 2 3 4", "merge 4 2", "move 2 3", "transfer x 1")
+		"move 2 3 4", "merge 4 2", "check 2", "move 2 3", "transfer x 1")
 	assert.Equal(t, `new regions: 11 12
 (each key begins a region already)
 OK
@@ -79,8 +83,9 @@ OK
 OK
 OK
 OK
+all replicas have the checksum c0ffee at index 9
 error: move takes 3 arguments, not 2; usage: move REGION FROM TO
 error: x is not the id of a region or a store: see regions and stores
 `, got)
-	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]"}, m.commands)
+	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"}, m.commands)
 }

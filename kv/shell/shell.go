@@ -53,6 +53,7 @@ type Regions interface {
 	RemovePeer(ctx context.Context, region, store uint64) error
 	Move(ctx context.Context, region, from, to uint64) error
 	Merge(ctx context.Context, region, target uint64) error
+	Check(ctx context.Context, region uint64) (admin.Checksum, error)
 }
 
 // Options of a Shell.

@@ -243,6 +243,7 @@ func TestHibernatingPeerIsRemoved(t *testing.T) {
 		}
 		return storetest.Deliver
 	}
+	leader.MustPut("k", "v") // the leader wakes up, and learns that store 2 responds
 	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
 	c.Tick(5 * hibernateTicks)
 	require.Equal(t, 1, gone.Core.Stats().Peers)

@@ -6,7 +6,7 @@
 //	            Patrol                        Order, at each heartbeat
 //	cluster ─────────────► operator ─────────────────────────────────────► leader of the region
 //	   ▲                   add a learner on store 4                           │
-//	   │                   promote it                                         │
+//	   │                   promote it, and demote the peer on store 1         │
 //	   │                   transfer the leadership to store 2                 │
 //	   │                   remove the peer on store 1                         │
 //	   └────────────────────────── heartbeat ◄────────────────────────────────┘

@@ -114,3 +114,15 @@ func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 	}
 	return r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer || now > o.deadline
 }
+
+// Replaced returns the voter that loses its vote in the first step, or false. If that step promotes a learner and a later one removes a
+// voter, both change their roles in one joint change. So a move never changes the number of voters.
+func (o *Operator) Replaced(r *cluster.RegionInfo) (region.Peer, bool) {
+	for _, step := range o.Steps {
+		peer, has := r.Region.PeerOn(step.Store)
+		if o.Steps[0].Kind == Promote && step.Kind == Remove && has && !slices.Contains(r.Learners, peer.ID) {
+			return peer, true
+		}
+	}
+	return region.Peer{}, false
+}

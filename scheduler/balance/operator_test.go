@@ -80,3 +80,15 @@ func TestLearnerIsNotPromotedIfTheQuorumWouldBeLost(t *testing.T) {
 	assert.True(t, ok)
 	assert.Equal(t, balance.Step{Kind: balance.Promote, Store: r.Region.Peers[3].StoreID}, order)
 }
+
+func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
+	s := moving(t)
+	r := s.Regions()[0]
+	_, joint := s.Balancer.Operators()[0].Replaced(&r)
+	assert.False(t, joint, "the learner has no data yet")
+	r.Pending = nil
+	s.Report(r)
+	_, _ = s.Balancer.Order(s.View, r.Region.ID, s.Now)
+	voter, _ := s.Balancer.Operators()[0].Replaced(&r)
+	assert.Equal(t, uint64(3), voter.StoreID)
+}

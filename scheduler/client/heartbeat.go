@@ -121,6 +121,11 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 		order.Kind, order.Target = Merge, m.GetTarget().GetId()
 		return order, true
 	}
+	if joint := res.GetChangePeerV2().GetChanges(); len(joint) == 2 {
+		order.Kind, order.Peer, order.Demote = Promote, regionpb.ToPeer(joint[0].GetPeer()), regionpb.ToPeer(joint[1].GetPeer())
+		return order, joint[0].GetChangeType() == eraftpb.ConfChangeType_AddNode &&
+			joint[1].GetChangeType() == eraftpb.ConfChangeType_AddLearnerNode
+	}
 	change := res.GetChangePeer()
 	order.Peer = regionpb.ToPeer(change.GetPeer())
 	switch change.GetChangeType() {

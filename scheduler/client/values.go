@@ -66,7 +66,8 @@ type Order struct {
 	Epoch    region.Epoch // if the region has another one, the order is void
 	Kind     OrderKind
 	Peer     region.Peer
-	Target   uint64 // of a Merge: the id of a neighbour
+	Target   uint64      // of a Merge: the id of a neighbour
+	Demote   region.Peer // with Promote: a voter that becomes a learner in the same joint change; may be zero
 }
 
 // OrderKind says what to do with a peer or the region.

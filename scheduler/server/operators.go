@@ -78,6 +78,10 @@ func (l *leader) sendOrder(regionID uint64) {
 		peer.ID, peer.StoreID = id, step.Store
 	}
 	res := toOrder(&r, &o, regionpb.FromPeer(peer))
+	if voter, joint := o.Replaced(&r); joint {
+		demote := &pdpb.ChangePeer{Peer: regionpb.FromPeer(voter), ChangeType: eraftpb.ConfChangeType_AddLearnerNode}
+		res.ChangePeer, res.ChangePeerV2 = nil, &pdpb.ChangePeerV2{Changes: []*pdpb.ChangePeer{res.ChangePeer, demote}}
+	}
 	res.Header = &pdpb.ResponseHeader{ClusterId: l.clusterID}
 	store.add(res)
 }

@@ -91,14 +91,14 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	sent := recordStreams(c, leader)
 	holdResponses(c, leader, away)
 	proposeDuringTurn(c, leader)
-	r := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4))
+	r := leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	c.Run()
 	c.MustSucceed(r)
 	c.Check(len(sent.list) > 0 && sent.list[0].Header.To.StoreID == away.ID, "store 1 sends the first snapshot to store 3",
 		"%d snapshots", len(sent.list))
 	h := sent.list[0].Header
-	c.Check(len(h.Region.Peers) == 3 && len(h.ConfState.Voters) == 3,
-		"the header has three peers and three voters: the membership change comes after the snapshot", "%v, %v", h.Region,
+	c.Check(len(h.Region.Peers) == 3 && len(h.ConfState.Voters) == 3 && len(h.ConfState.Learners) == 0,
+		"the header has three peers, three voters and no learner: the membership change comes after the snapshot", "%v, %v", h.Region,
 		h.ConfState)
 	waitUntilEqual(c, leader, away)
 	waitUntilEqual(c, leader, c.Store(4))

@@ -1,0 +1,93 @@
+// The consistency check: it compares the checksums of a region's replicas at one index of its log.
+
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Checksum is the result of the last consistency check on one replica.
+type Checksum struct {
+	Index uint64 `json:"index"`
+	Sum   string `json:"sum,omitempty"`   // hexadecimal
+	Error string `json:"error,omitempty"` // why the data could not be read
+}
+
+// ErrInconsistent : the replicas of a region have different data.
+var ErrInconsistent = errors.New("the replicas differ")
+
+// Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors: ErrInconsistent, with the checksum of
+// each store; others if a replica has no result in time.
+func (r Regions) Check(ctx context.Context, regionID uint64) (agreed Checksum, err error) {
+	_, before, err := r.replicas(ctx, regionID)
+	if err != nil {
+		return agreed, err
+	}
+	var applied uint64 // checksums up to this index belong to earlier checks
+	for _, replica := range before {
+		applied = max(applied, replica.Applied)
+	}
+	if err := r.send(ctx, regionID, "/check", nil); err != nil {
+		return agreed, err
+	}
+	err = retry(ctx, func() error {
+		stores, replicas, err := r.replicas(ctx, regionID)
+		if err == nil {
+			agreed, err = compare(stores, replicas, applied)
+		}
+		return err
+	})
+	return agreed, err
+}
+
+// compare returns the checksum that all replicas have at the same index, after the given one.
+func compare(stores []uint64, replicas []RegionStatus, after uint64) (Checksum, error) {
+	first, equal := replicas[0].Checksum, true
+	var sums []string
+	for i, replica := range replicas {
+		switch c := replica.Checksum; {
+		case c.Index <= after || c.Index != first.Index:
+			return Checksum{}, fmt.Errorf("%w: store %d has no checksum yet", ErrRetry, stores[i])
+		case c.Error != "":
+			return Checksum{}, fmt.Errorf("store %d can't read its replica: %s", stores[i], c.Error)
+		default:
+			sums, equal = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum)), equal && c == first
+		}
+	}
+	if !equal {
+		return Checksum{}, fmt.Errorf("%w at index %d: %s; remove the replica that differs from the majority (remove-peer)",
+			ErrInconsistent, first.Index, strings.Join(sums, ", "))
+	}
+	return first, nil
+}
+
+// replicas returns the stores of a region, ascending, and the status of the replica on each. It is zero if the store has none yet.
+func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64, replicas []RegionStatus, err error) {
+	info, err := r.find(ctx, regionID)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, p := range info.Region.Peers {
+		stores = append(stores, p.StoreID)
+	}
+	slices.Sort(stores)
+	replicas = make([]RegionStatus, len(stores))
+	for i, id := range stores {
+		store, err := r.Scheduler.Store(ctx, id)
+		if err != nil {
+			return nil, nil, err
+		}
+		status, err := StoreStatus(ctx, r.TLS, store.Store.StatusAddress)
+		if err != nil {
+			return nil, nil, fmt.Errorf("the check needs all replicas, and store %d does not respond: %w", id, err)
+		}
+		if at := slices.IndexFunc(status.Regions, func(r RegionStatus) bool { return r.ID == regionID }); at >= 0 {
+			replicas[i] = status.Regions[at]
+		}
+	}
+	return stores, replicas, nil
+}

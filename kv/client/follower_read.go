@@ -1,0 +1,68 @@
+// Follower reads (Options.FollowerReads). An attempt asks one follower, and then the leader if the follower hasn't served it. A follower
+// may lag, so its errors don't change the cache of regions.
+
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+)
+
+const (
+	// followerTimeout bounds a read from a follower. So does half of the call's remaining time: the rest is for the leader.
+	followerTimeout = 2 * time.Second
+	// followerPause is how long a store gets no follower reads after it has failed to respond to one.
+	followerPause = 10 * time.Second
+)
+
+// followerCalls are the calls that go to followers.
+var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL", "KvBatchGet", "KvScan"}
+
+// readFromFollower returns the response of a follower; false if the request must go to the leader.
+func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (response, bool) {
+	var found bool
+	if at.peer, found = c.chooseFollower(at); !found {
+		return nil, false
+	}
+	limit := followerTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	rc := c.requestContext(at)
+	rc.ReplicaRead, rc.MaxExecutionDurationMs = true, uint64(max(1, limit.Milliseconds()))
+	req := build(at, rc)
+	if !slices.Contains(followerCalls, req.name) {
+		return nil, false
+	}
+	attempt, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	var res response
+	addr, err := c.storeAddress(attempt, at.peer.StoreID)
+	if err == nil {
+		res, err = c.stores.send(attempt, addr, req)
+	}
+	if err != nil && ctx.Err() == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.failedAt[at.peer.StoreID], c.moved[at.peer.StoreID] = time.Now(), true
+	}
+	return res, err == nil && res.GetRegionError() == nil
+}
+
+// chooseFollower returns a random follower whose store hasn't failed lately.
+func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
+	c.mu.Lock()
+	followers := slices.DeleteFunc(slices.Clone(at.region.Peers), func(p region.Peer) bool {
+		return p == at.peer || time.Since(c.failedAt[p.StoreID]) < followerPause
+	})
+	c.mu.Unlock()
+	if len(followers) == 0 {
+		return region.Peer{}, false
+	}
+	c.seedMu.Lock()
+	defer c.seedMu.Unlock()
+	return followers[c.seeds.IntN(len(followers))], true
+}

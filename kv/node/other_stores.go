@@ -1,0 +1,57 @@
+// Connections to the public service of other stores, for follower reads of transactions.
+
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"tinykv/kv/security"
+	"tinykv/proto/tikvpb"
+	"tinykv/scheduler/client"
+)
+
+// otherStores has a connection to each store that was needed. Its methods may be called from any goroutine.
+type otherStores struct {
+	scheduler *client.Client
+	tls       *security.TLS
+	conns     sync.Map // store id -> *grpc.ClientConn
+}
+
+// connect returns a client of a store. After a failure it asks the scheduler again, because the store may have another address.
+func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error) {
+	if known, ok := o.conns.Load(storeID); ok {
+		conn := known.(*grpc.ClientConn)
+		if conn.GetState() != connectivity.TransientFailure {
+			return tikvpb.NewTikvClient(conn), nil
+		}
+		o.conns.CompareAndDelete(storeID, conn)
+		conn.Close()
+	}
+	info, err := o.scheduler.Store(ctx, storeID)
+	if err != nil {
+		return nil, err
+	}
+	plain := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	conn, err := grpc.NewClient("passthrough:///"+info.Store.Address, append(plain, o.tls.DialOptions()...)...)
+	if err != nil {
+		return nil, err
+	}
+	first, raced := o.conns.LoadOrStore(storeID, conn)
+	if raced {
+		conn.Close()
+	}
+	return tikvpb.NewTikvClient(first.(*grpc.ClientConn)), nil
+}
+
+func (o *otherStores) close(context.Context) (err error) {
+	for _, conn := range o.conns.Range {
+		err = errors.Join(err, conn.(*grpc.ClientConn).Close())
+	}
+	return err
+}

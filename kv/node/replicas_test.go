@@ -1,0 +1,89 @@
+// Follower reads, moves and the consistency check, between real stores.
+
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/admin"
+	"tinykv/kv/engine"
+	"tinykv/kv/region/regionpb"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/proto/tikvpb"
+)
+
+func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
+	nodes := startCluster(t, 3)
+	regions := admin.Regions{Scheduler: schedulerClient(t, nodes[0].SchedulerAddr())}
+	require.NoError(t, connect(t, nodes[0].SchedulerAddr()).Put(step(t), []byte("k"), []byte("v")))
+	good, err := regions.Check(step(t), 1)
+	require.NoError(t, err)
+
+	var damage engine.Batch
+	damage.Delete(engine.Raw, []byte("k"))
+	require.NoError(t, nodes[2].membership.data.Write(&damage, engine.Buffered))
+	_, err = regions.Check(step(t), 1)
+	require.ErrorIs(t, err, admin.ErrInconsistent)
+	assert.ErrorContains(t, err, "store 2 has "+good.Sum+", store 3 has 0000000000000000")
+}
+
+func TestOnlyReplicaMoves(t *testing.T) {
+	first := startCluster(t, 1)[0]
+	kv := connect(t, first.SchedulerAddr())
+	require.NoError(t, kv.Put(step(t), []byte("k"), []byte("v")))
+	cfg := first.cfg
+	cfg.DataDir = t.TempDir()
+	second := start(t, cfg)
+	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}.Move(step(t), 1, 1, second.StoreID()))
+	assert.Equal(t, []uint64{second.StoreID()}, statusOf(t, second).Regions[0].Stores)
+	value, _, err := kv.Get(step(t), []byte("k"))
+	require.NoError(t, err)
+	assert.Equal(t, "v", string(value))
+}
+
+func TestReplicaRead(t *testing.T) {
+	nodes := startCluster(t, 3)
+	pd := schedulerClient(t, nodes[0].SchedulerAddr())
+	require.NoError(t, connect(t, nodes[0].SchedulerAddr()).Put(step(t), []byte("k"), []byte("v")))
+	stores := &otherStores{scheduler: pd}
+	defer stores.close(t.Context())
+	key := []byte("k")
+	// check repeats a test if the leader changes meanwhile.
+	check := func(name string, test func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context)) {
+		assert.EventuallyWithT(t, func(c *assert.CollectT) {
+			info, _, err := pd.RegionByID(step(t), 1)
+			require.NoError(c, err)
+			leader, err := stores.connect(step(t), info.Leader.StoreID)
+			require.NoError(c, err)
+			follower, err := stores.connect(step(t), 1+info.Leader.StoreID%3)
+			require.NoError(c, err)
+			test(c, leader, follower, &kvrpcpb.Context{RegionId: 1, RegionEpoch: regionpb.FromEpoch(info.Region.Epoch), ReplicaRead: true})
+		}, stepLimit, 20*time.Millisecond, name)
+	}
+	check("a follower serves a get", func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
+		got, err := follower.RawGet(step(t), &kvrpcpb.RawGetRequest{Context: rc, Key: key})
+		require.NoError(c, err)
+		assert.Equal(c, "v", string(got.GetValue()))
+	})
+	check("a follower evaluates no write", func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
+		got, err := follower.RawCompareAndSwap(step(t), &kvrpcpb.RawCASRequest{Context: rc, Key: key, PreviousNotExist: true})
+		require.NoError(c, err)
+		assert.NotNil(c, got.GetRegionError().GetNotLeader())
+	})
+	check("a fast commit is above a follower's read", func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
+		now, err := nodes[0].membership.timestamp(step(t))
+		require.NoError(c, err)
+		readTS := now + 1<<40 // the leader can know it only from the follower
+		got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})
+		require.NoError(c, err)
+		require.True(c, got.GetNotFound(), "%v", got)
+		written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: key, StartVersion: now,
+			Mutations: []*kvrpcpb.Mutation{{Key: key, Value: key}}, TryOnePc: true, MaxCommitTs: 2 * readTS})
+		require.NoError(c, err)
+		assert.Greater(c, written.GetOnePcCommitTs(), readTS)
+	})
+}

@@ -1,0 +1,63 @@
+// Follower reads (replica_read). For a raw read, the storage's snapshot is enough. A transaction needs more: the leader chooses the
+// timestamps of fast commits, above all reads that it knows (fast_commit.go). So the follower first sends it a scan for no pairs at the
+// timestamp of the read. Afterwards each fast commit is either written, or above that timestamp.
+//
+// TiKV saves this round trip: its request for the read index carries the timestamp.
+
+package server
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionpb"
+	"tinykv/proto/kvrpcpb"
+)
+
+// announceTimeout bounds the request to the leader.
+const announceTimeout = 5 * time.Second
+
+// leaderOnly returns the context without replica_read.
+func leaderOnly(rc *kvrpcpb.Context) *kvrpcpb.Context {
+	if rc.GetReplicaRead() {
+		rc = proto.CloneOf(rc)
+		rc.ReplicaRead = false
+	}
+	return rc
+}
+
+// readAnyReplica is readSnapshot for a read at ts. A follower serves it if the client allows that and the leader has accepted the
+// timestamp. Otherwise the client gets NotLeaderError, and asks the leader itself.
+func (s *Server) readAnyReplica(ctx context.Context, rc *kvrpcpb.Context, ts uint64, f func(engine.Snapshot) error) error {
+	err := s.readSnapshot(ctx, leaderOnly(rc), f)
+	if !rc.GetReplicaRead() {
+		return err
+	}
+	var follower *region.NotLeaderError
+	if errors.As(err, &follower) && s.announceRead(ctx, rc, follower.Leader, ts) {
+		return s.readSnapshot(ctx, rc, f)
+	}
+	return err
+}
+
+// announceRead reports whether the leader has served an empty read at ts.
+func (s *Server) announceRead(ctx context.Context, rc *kvrpcpb.Context, leader region.Peer, ts uint64) bool {
+	if s.connect == nil || leader == (region.Peer{}) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	store, err := s.connect(ctx, leader.StoreID)
+	if err != nil {
+		return false
+	}
+	resp, err := store.KvScan(ctx, &kvrpcpb.ScanRequest{Version: ts, Context: &kvrpcpb.Context{
+		ClusterId: rc.GetClusterId(), RegionId: rc.GetRegionId(), RegionEpoch: rc.GetRegionEpoch(), Peer: regionpb.FromPeer(leader),
+	}})
+	return err == nil && resp.GetRegionError() == nil && resp.GetError() == nil
+}
