@@ -15,7 +15,7 @@ PURE = ^tinykv/(kv/(command|raftlog|raw|region|replica|sim|store)|scheduler/(bal
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim crash chaos snapshot interop ycsb bench start update study soak replay flaky mutants variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim crash chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
 
 help: ## list the verbs
 	@grep -hE '^[a-z%]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{sub(/%/, "1a", $$1); printf "  make %-10s %s\n", $$1, $$2}'
@@ -89,6 +89,10 @@ flaky: labs ## run all tests many times on a busy machine, and list those that f
 
 mutants: labs ## run the wrong programs against the graded tests: make mutants [STAGE=1a]
 	@$(LABS) mutants $(STAGE)
+
+shrink: ## check that the seeded failures of mutants shrink, and that a run is drawn: make shrink [STAGE=2ab]
+	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/mutant -shrink '^$(STAGE)'
+	$(GO) test -count=1 -run '^TestBrowser' ./labs/study -browser
 
 variants: labs ## run correct programs of another design against the graded tests: make variants [STAGE=1a]
 	@$(LABS) variants $(STAGE)

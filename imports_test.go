@@ -97,7 +97,7 @@ var directions = map[string][]string{
 
 	"labs/...":           {"labs/..."},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."},                         // what graded tests share
-	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest/...", "kv/...", "scheduler/client"}, // programs that labs builds
+	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/...", "scheduler/client"}, // programs that labs builds
 	"labs/study/request": {},
 	"labs/tests/explain": {},
 }

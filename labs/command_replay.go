@@ -37,6 +37,9 @@ A trace is a list of decisions: which node ticks, which message arrives, which n
 longer apply, so a trace remains useful after changes of the code, and you can edit it. A failure of labs soak is replayed from its
 trace or its seed. The exit status is 0 if nothing fails.
 
+If the run still fails, the command removes the decisions that the failure doesn't need, which takes up to 20 seconds. It names two
+files: the shorter trace, and a page that draws it in a browser.
+
 Without a FILE the command lists the stored runs.`,
 		Example: "  labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
 			"  labs replay .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
@@ -210,7 +213,7 @@ func (k *failedRun) replay(ctx context.Context, w io.Writer, here *workspace.Tre
 
 // gradedTest runs a test of a stage, built as for a grade.
 func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace.Tree, t course.Test) error {
-	tests, err := buildStage(ctx, w, here, k.stage, grade.Options{HeadBytes: storyBytes})
+	tests, err := buildStage(ctx, w, here, k.stage, grade.Options{HeadBytes: storyBytes, TraceDir: traceDir})
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,8 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
 	flags.StringVar(&r.SVG, "svg", "", "also write a chart to this `file`")
+	flags.StringVar(&r.HTML, "html", "", "also draw the messages of one operation, as a page in this `file`")
+	flags.BoolVar(&r.Off, "off", false, "draw the operation without the optimization")
 	return command
 }
 

@@ -258,6 +258,7 @@ func (c *Cluster) receiveReply(a *attempt) {
 	if call.done || call.attempt != a {
 		return
 	}
+	c.logDetail(nil, "client %d gets the reply to request %d", call.client.number, a.id)
 	if call.command != nil {
 		c.endCommand(call, a.reply)
 		return

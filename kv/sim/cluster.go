@@ -57,6 +57,7 @@ type Cluster struct {
 	events      int
 	coverage    []rafttest.CoveragePoint
 	eventLog    []string
+	states      map[*replicaState]string // as last logged; nil unless the run is drawn
 	historyPage []byte
 }
 

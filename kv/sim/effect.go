@@ -148,6 +148,7 @@ func (p *process) preemption() time.Duration {
 
 // execute carries out one effect. An error is a failure of the disk.
 func (p *process) execute(e store.Effect) error {
+	defer p.logStates() // also if an invariant breaks
 	if p.diskErr != nil {
 		p.checkAfterFailure(e)
 	}
@@ -199,6 +200,7 @@ func (p *process) writeLog(e store.WriteLog) error {
 	p.c.counts.LogWrites++
 	if e.Durability == engine.Synced {
 		p.c.counts.LogSyncs++
+		p.c.logDetail(p, "ends a sync of its raft log")
 	}
 	if err := p.raftLog.Write(e.Batch, e.Durability); err != nil {
 		for _, r := range p.replicas {
@@ -227,6 +229,7 @@ func (p *process) checkLogs(how engine.Durability) {
 
 func (p *process) writeData(e store.WriteData) error {
 	p.c.counts.DataWrites++
+	p.c.logDetail(p, "writes a batch of data")
 	if err := p.engine.Write(e.Batch, engine.Buffered); err != nil {
 		return err
 	}

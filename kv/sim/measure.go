@@ -63,6 +63,12 @@ func (m *meter) prepare() {
 	}
 	c.runUntil(measureFrom)
 	c.counts, m.result, c.opts.LogEvents = Counts{}, Measurement{}, m.LogEvents
+	if m.LogEvents {
+		c.states = map[*replicaState]string{}
+		for _, p := range c.processes {
+			p.logStates()
+		}
+	}
 }
 
 // runUntil processes the events before a time.

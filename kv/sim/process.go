@@ -129,6 +129,7 @@ func (p *process) start() {
 		r.checkStart()
 	}
 	c.hashEvent(p, "start")
+	p.logStates()
 	p.scheduleTick()
 }
 
@@ -369,6 +370,7 @@ func (p *process) crash() {
 func (p *process) end() {
 	p.breakStreams()
 	p.core = nil
+	p.logStates()
 	p.incarnation++
 	p.log.mem.Crash()
 	p.data.mem.Crash()

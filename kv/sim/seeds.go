@@ -23,7 +23,7 @@ type Scenario struct {
 func RunSeeds(t testing.TB, w Scenario) {
 	t.Helper()
 	rafttest.RunSimulation(t, rafttest.Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
-		Run: w.run, Replay: w.replay})
+		Run: w.run, Replay: w.replay, Shrink: w.shrink})
 }
 
 func (w *Scenario) run(seed uint64, tell bool) rafttest.Outcome {
@@ -43,6 +43,11 @@ func (w *Scenario) replay(text string) (rafttest.Outcome, error) {
 	out := outcome(p.Result)
 	out.Decisions, out.Skipped = len(trace.Decisions), p.Skipped
 	return out, nil
+}
+
+func (w *Scenario) shrink(text string, stop func() bool) rafttest.Shrunk {
+	trace, _ := ParseTrace(text) // it has been replayed
+	return shrink(&trace, func(seed uint64) *Cluster { return newCluster(seed, w.Options) }, stop)
 }
 
 func outcome(res Result) rafttest.Outcome {

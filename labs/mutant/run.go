@@ -118,6 +118,7 @@ type run struct {
 	results  []Result
 	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
 	inCommon map[int]bool
+	traceDir string // see grade.Options
 }
 
 // each calls do for every entry, Jobs at a time, and returns the first error.
@@ -166,7 +167,7 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 }
 
 func (r *run) options(changes overlay.Files) grade.Options {
-	return grade.Options{Root: r.Root, Overlay: func(string) overlay.Files { return changes }}
+	return grade.Options{Root: r.Root, TraceDir: r.traceDir, Overlay: func(string) overlay.Files { return changes }}
 }
 
 // checkReference runs the tests of the stage on the reference.

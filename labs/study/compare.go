@@ -5,12 +5,14 @@ package study
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"tinykv/kv/sim"
 	"tinykv/kv/transport"
 	"tinykv/labs/study/request"
+	"tinykv/raft/rafttest"
 )
 
 // Metric is the name of a figure, with its unit.
@@ -86,6 +88,23 @@ func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
 	c.Add(figures, Throughput, P50, P99, Messages, Bytes, Syncs, Entries)
 	c.Add(figures, slices.Concat(e.Better, e.Worse)...)
 	return c, nil
+}
+
+// draw writes the page of one operation of one client, without faults.
+func (e *Experiment) draw(r *request.Request) error {
+	off, w := e.Workloads(r.Setting)
+	title := "One operation with " + e.Name
+	if r.Off {
+		w, title = off, "One operation without "+e.Name
+	}
+	w.Clients, w.Operations, w.Think, w.Jitter, w.Faults, w.LogEvents = 1, 1, 0, 0, nil, true
+	m, err := sim.Measure(w)
+	if err != nil {
+		return err
+	}
+	page := rafttest.Timeline{Title: title, Unit: "ms", EventLog: m.EventLog,
+		Summary: fmt.Sprintf("A round trip takes %v and a sync %v. The client waits for %v.", w.RoundTrip, w.Sync, m.Latencies[0])}
+	return os.WriteFile(r.HTML, page.HTML(), 0o644)
 }
 
 // Add adds a row for each metric that has none. The figures are those without the optimization, then those with it.

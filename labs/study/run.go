@@ -70,6 +70,9 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 	if r.SVG != "" {
 		errs = append(errs, os.WriteFile(r.SVG, []byte(chart(results...)), 0o644))
 	}
+	if r.HTML != "" {
+		errs = append(errs, chosen[0].draw(r))
+	}
 	return errors.Join(errs...)
 }
 

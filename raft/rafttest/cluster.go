@@ -27,6 +27,8 @@ type Options struct {
 	Record         bool // fill Result.Decisions
 
 	LivenessTicks int64 // limit for progress after the faults; default 400
+
+	logStates bool // the event log includes requests and the states of the nodes
 }
 
 // Bias makes one kind of fault more frequent. Some bugs need the same fault several times within one lease.

@@ -1,6 +1,10 @@
 package rafttest
 
-import "tinykv/raft"
+import (
+	"slices"
+
+	"tinykv/raft"
+)
 
 // A run is a list of decisions, which come from a seed or from a trace. They determine everything that happens.
 
@@ -85,6 +89,9 @@ func (c *Cluster) do(d *Decision) bool {
 		c.beginRecovery()
 		return true
 	}
+	if n != nil && c.opts.logStates {
+		defer n.logState() // also if an invariant breaks
+	}
 	if n == nil || !c.perform(n, d) {
 		return false
 	}
@@ -131,10 +138,14 @@ func (c *Cluster) perform(n *node, d *Decision) bool {
 	case VerbCrash:
 		n.crash(d.Crash)
 	case VerbReport:
+		c.unreported = slices.DeleteFunc(c.unreported, func(m *raft.Message) bool { return m.From == d.Node && m.To == d.To })
 		n.rn.ReportSnapshot(d.To, raft.SnapshotStatus(d.Value))
 	case VerbUnreachable:
 		n.rn.ReportUnreachable(d.To)
 	default:
+		if c.opts.logStates {
+			c.logNode(n, "request: "+d.head())
+		}
 		c.request(n, d)
 	}
 	return true

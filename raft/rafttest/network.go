@@ -88,6 +88,9 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 		c.inTransit = append(c.inTransit, msg)
 	}
 	if c.replaying {
+		if m.Type == raft.MsgSnap {
+			c.unreported = append(c.unreported, msg)
+		}
 		return
 	}
 	to := int(m.To - 1)

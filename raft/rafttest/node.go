@@ -27,6 +27,9 @@ type node struct {
 	hard         raft.HardState // the last hard state since the start
 	wasLeader    bool
 	period       int64 // microseconds between ticks
+
+	tickedAt    int64 // in a replay: the time of the last tick, or of the start
+	loggedState string
 }
 
 // pendingWrite is a Ready whose write isn't finished.

@@ -1,6 +1,10 @@
 package rafttest
 
-import "tinykv/raft"
+import (
+	"slices"
+
+	"tinykv/raft"
+)
 
 // Recording a run as a list of decisions, and replaying such a list.
 
@@ -9,6 +13,7 @@ type recorder struct {
 	recording        bool
 	replaying        bool            // decisions come from a list; no events are scheduled
 	inTransit        []*raft.Message // messages in the order in which they were sent
+	unreported       []*raft.Message // in a replay: snapshots whose sender has no report of the transport yet
 	networkDecisions []Decision      // the network's decisions about messages during the current decision
 	decisions        []Decision
 	logged           int // number of lines of the event log that belong to earlier decisions
@@ -117,11 +122,14 @@ func (c *Cluster) logNetworkDecision(d *Decision, m *raft.Message) {
 	}
 }
 
-// Replayed is the result of a replay.
+// Replayed is the result of a replay. Its Decisions are those that applied.
 type Replayed struct {
 	Result
 	Applied int
 	Skipped int // decisions that didn't apply: the message was not in transit, or the node was down
+
+	clockStopped bool   // a running node has missed a tick
+	down         uint64 // a bit for each node that is down at the end
 }
 
 // Replay carries out a list of decisions in a new cluster. On unchanged code this is the same run. On changed code,
@@ -131,23 +139,41 @@ func Replay(decisions []Decision, opts Options) (p Replayed) {
 	opts.Record = false
 	c := emptyCluster(1, opts)
 	c.replaying = true
+	applied := make([]Decision, 0, len(decisions))
 	p.Result = c.guard(func() {
 		for i := range decisions {
 			d := decisions[i]
 			d.msg = nil
 			c.now = max(c.now, d.At)
 			c.events++
+			p.clockStopped = p.clockStopped || c.missesTick()
+			applied = append(applied, d)
 			if c.do(&d) {
 				p.Applied++
+				if d.Verb == VerbTick || d.Verb == VerbStart {
+					c.target(&d).tickedAt = c.now
+				}
 			} else {
 				p.Skipped++
+				applied = applied[:len(applied)-1]
 			}
 		}
 		if c.recovering && !c.progressed() {
 			c.resume()
 		}
 	})
+	p.Decisions = applied
+	for i, n := range c.nodes {
+		if n.rn == nil {
+			p.down |= 1 << i
+		}
+	}
 	return p
+}
+
+// missesTick reports whether the next tick of a running node is later than the drift of its clock explains.
+func (c *Cluster) missesTick() bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.rn != nil && c.now-n.tickedAt > tickMicros*11/10 })
 }
 
 // resume continues with a seeded schedule after the end of a list of decisions.
@@ -157,6 +183,10 @@ func (c *Cluster) resume() {
 		c.deliver(int(m.To-1), m)
 	}
 	c.inTransit = nil
+	for _, m := range c.unreported {
+		n := c.nodes[m.From-1]
+		c.schedule(event{at: c.now + c.latency(), kind: evSnapReport, node: n.index(), incarnation: n.incarnation, msg: m})
+	}
 	for _, n := range c.nodes {
 		if n.rn != nil {
 			c.resumeNode(n)

@@ -172,18 +172,38 @@ func (n *node) describe() (s string) {
 	return s
 }
 
+// logState adds the node's state to the event log, if it has changed.
+func (n *node) logState() {
+	hard, _, _ := n.disk.InitialState()
+	role := "down"
+	if n.rn != nil {
+		status := n.rn.Status()
+		role, hard = status.SoftState.State.String(), status.HardState
+	}
+	first, _ := n.disk.FirstIndex()
+	last, _ := n.disk.LastIndex()
+	if state := FormatState(role, hard.Term, hard.Commit, first, last, n.disk.Term); state != n.loggedState {
+		n.loggedState = state
+		n.c.logNode(n, state)
+	}
+}
+
 // formatLog returns the terms of a log on disk in short form: "from 12: t3*10 t4*2" means ten entries of term 3, then
 // two of term 4.
 func formatLog(s raft.Storage) string {
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()
+	return formatTerms(first, last, s.Term)
+}
+
+func formatTerms(first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	out := fmt.Sprintf("from %d:", first)
 	for i := first; i <= last; {
-		term, _ := s.Term(i)
+		term, _ := termOf(i)
 		run := i
 		for t := term; i <= last && t == term; {
 			i++
-			t, _ = s.Term(i)
+			t, _ = termOf(i)
 		}
 		out += fmt.Sprintf(" t%d*%d", term, i-run)
 	}

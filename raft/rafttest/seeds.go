@@ -18,7 +18,7 @@ type Scenario struct {
 func RunSeeds(t testing.TB, w Scenario) {
 	t.Helper()
 	RunSimulation(t, Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
-		Run: w.run, Replay: w.replay})
+		Run: w.run, Replay: w.replay, Shrink: w.shrink})
 }
 
 func (w *Scenario) run(seed uint64, withLog bool) Outcome {

@@ -17,7 +17,7 @@ import (
 //	-seed N          run this seed only; with -v, print its event log even if it passes
 //	-seeds N         run N seeds instead of the test's default, and print the progress
 //	-seed A -seeds N run the seeds A, A+1, ... A+N-1
-//	-replay FILE     replay the decisions of a trace, as far as they still apply
+//	-replay FILE     replay the decisions of a trace, as far as they still apply; if the run fails, shrink and draw it
 
 // Simulation configures how a test uses a simulator.
 type Simulation struct {
@@ -30,6 +30,8 @@ type Simulation struct {
 	Run func(seed uint64, tell bool) Outcome
 	// Replay replays a trace that Outcome.Trace returned, possibly edited. It returns an error if the text is invalid.
 	Replay func(trace string) (Outcome, error)
+	// Shrink shrinks a trace whose replay fails, until stop reports true. It may be nil.
+	Shrink func(trace string, stop func() bool) Shrunk
 }
 
 // Outcome is the result of a run.
@@ -151,12 +153,36 @@ func replayCommand(path, test string, seed uint64) string {
 // report.
 func (s *Simulation) saveRun(t testing.TB, out Outcome) string {
 	name := strings.NewReplacer("/", "-", " ", "_", ".", "").Replace(packagePath() + "-" + t.Name() + "-" + s.Scenario)
-	name = filepath.Join(os.TempDir(), "tinykv-traces", fmt.Sprintf("%s-seed%d", strings.Trim(name, "-"), out.Seed))
+	name = filepath.Join(traceDir(), fmt.Sprintf("%s-seed%d", strings.Trim(name, "-"), out.Seed))
 	lines := saveFile("trace", name+".trace", []byte(out.Trace(packagePath()+" "+t.Name(), s.Scenario)))
+	if s.Shrink != nil {
+		lines += "    draw it:  make replay FILE=" + name + ".trace\n"
+	}
 	for _, b := range out.Attachments {
 		lines += saveFile(b.Name, name+b.Extension, b.Content)
 	}
 	return lines
+}
+
+func traceDir() string { return filepath.Join(os.TempDir(), "tinykv-traces") }
+
+// shrinkTime limits the shrinking of a trace. The shortest failing run until then is the result.
+const shrinkTime = 20 * time.Second
+
+// saveShrunk shrinks the failing trace from a file, and saves the result as a trace and as a page. It returns lines for the report.
+func (s *Simulation) saveShrunk(t testing.TB, file, trace string) string {
+	if s.Shrink == nil {
+		return ""
+	}
+	began := time.Now()
+	shrunk := s.Shrink(trace, func() bool { return time.Since(began) > shrinkTime })
+	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions", shrunk.Before, len(shrunk.Causes), shrunk.Decisions)
+	page := Timeline{Title: s.title(t), Summary: "Shrunk " + summary + ".", Unit: "ticks", Causes: shrunk.Causes, EventLog: shrunk.EventLog,
+		Failure: strings.TrimSpace(fmt.Sprintf("%s\n%v", s.Rules[Invariant(shrunk.Err)], shrunk.Err))}
+	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".trace"), "-shrunk")
+	name = filepath.Join(traceDir(), name+"-shrunk")
+	return "    shrunk:   " + summary + "\n" + saveFile("trace", name+".trace", []byte(shrunk.Trace(packagePath()+" "+t.Name(), s.Scenario))) +
+		saveFile("page", name+".html", page.HTML())
 }
 
 func saveFile(what, file string, content []byte) string {
@@ -219,7 +245,7 @@ func (s *Simulation) replayFile(t testing.TB, file string) {
 	}
 	summary := fmt.Sprintf("replay of %d decisions of %s, %d of which no longer apply", out.Decisions, file, out.Skipped)
 	if out.Err != nil {
-		t.Fatal(strings.TrimSpace(s.failureText(out, summary)))
+		t.Fatal(strings.TrimSpace(s.failureText(out, summary) + s.saveShrunk(t, file, string(text))))
 	}
 	t.Logf("no invariant violated: %s", summary)
 }

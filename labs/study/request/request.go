@@ -16,6 +16,8 @@ type Request struct {
 
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the chart
+	HTML      string // a file for the drawing of one operation
+	Off       bool   // draw it without the optimization
 }
 
 // Setting replaces parts of an experiment's workload. Zero fields replace nothing.
@@ -41,6 +43,10 @@ func (r *Request) Check(given func(flag string) bool) error {
 		return fmt.Errorf("--disk %v: use 1us to %v", r.Disk, maxDisk)
 	case given("clients") && (r.Clients < 1 || r.Clients > maxClients):
 		return fmt.Errorf("--clients %d: use 1 to %d", r.Clients, maxClients)
+	case r.HTML != "" && len(r.Names) != 1:
+		return errors.New("--html draws an operation of one experiment: name it, as in labs study parallel-append --html put.html")
+	case r.Off && r.HTML == "":
+		return errors.New("--off is about the drawing: set --html too")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
 	}

@@ -1,0 +1,140 @@
+// Shrinking a failed run, and the states that its page shows.
+
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/raft/rafttest"
+)
+
+func isClientCall(d Decision) bool { return d.Verb == VerbCall }
+
+// isCause reports whether a decision is a fault, or a request of a client or an operator.
+func isCause(d Decision) bool {
+	return d.Verb != VerbStart && d.Verb != VerbHeal && d.Verb != VerbLiveness
+}
+
+// shrinker is the state of shrink.
+type shrinker struct {
+	cluster   func(seed uint64) *Cluster
+	stop      func() bool
+	invariant string
+	seed      uint64 // with which the shortest list fails
+
+	// A race often disappears with an unrelated decision, because later messages get other delays. Another seed may bring it back.
+	otherSeeds int // to try for each list
+	lastSeed   uint64
+}
+
+// Other seeds are tried while a trace has more than fewCauses, and at most maxOtherSeeds for each list.
+const (
+	fewCauses     = 10
+	maxOtherSeeds = 256
+)
+
+// shrink shrinks the trace of a failure. The result may have another seed.
+func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) rafttest.Shrunk {
+	s, list := &shrinker{cluster: cluster, stop: stop, seed: trace.Seed}, trace.Decisions
+	s.invariant = rafttest.Invariant(s.replay(s.seed, list).Err)
+	search := rafttest.Shrinker[Decision]{Fails: s.fails, Stop: stop, Groups: []func(Decision) bool{
+		func(d Decision) bool { return d.Verb != VerbLiveness && (d.Verb != VerbStart || d.At > 0) },
+		func(d Decision) bool { return isCause(d) && !isClientCall(d) },
+		isClientCall,
+	}}
+	list = search.Shrink(list)
+	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && len(causes(list)) > fewCauses; s.otherSeeds *= 4 {
+		list = search.Shrink(list)
+	}
+
+	c := cluster(s.seed)
+	c.opts.LogEvents, c.recording, c.states = true, true, map[*replicaState]string{}
+	res := c.replay(list).Result
+	res.Decisions = list
+	shrunk := rafttest.Shrunk{Outcome: outcome(res), Causes: causes(list), Before: len(causes(trace.Decisions))}
+	shrunk.Decisions = len(list)
+	return shrunk
+}
+
+func (s *shrinker) replay(seed uint64, list []Decision) Result {
+	c := s.cluster(seed)
+	c.recording = true
+	return c.replay(list).Result
+}
+
+// fails implements rafttest.Shrinker.Fails. The list that it returns is never longer, so the search always continues with it.
+func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
+	for seed, tried := s.seed, 0; tried <= s.otherSeeds && !s.stop(); tried++ {
+		if used, ok := s.failsWith(seed, list); ok {
+			s.seed = seed
+			return used, true
+		}
+		s.lastSeed++
+		seed = s.lastSeed
+	}
+	return nil, false
+}
+
+func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
+	res := s.replay(seed, list)
+	switch {
+	case rafttest.Invariant(res.Err) != s.invariant:
+		return nil, false
+	case slices.Contains([]string{"liveness", "converge", "locks"}, s.invariant):
+		return list, true
+	case len(res.Decisions) < len(list) && rafttest.Invariant(s.replay(seed, res.Decisions).Err) == s.invariant:
+		return res.Decisions, true
+	}
+	// After the end of a trace, clients make new calls to check liveness. These must not take the place of calls that were removed.
+	return list, len(res.Decisions) <= len(list)
+}
+
+func causes(list []Decision) (lines []string) {
+	for _, d := range list {
+		if isCause(d) {
+			lines = append(lines, fmt.Sprintf("%.3f %s", ticks(d.At), &d))
+		}
+	}
+	return lines
+}
+
+// logDetail adds a line to the event log of a run that is drawn.
+func (c *Cluster) logDetail(p *process, format string, args ...any) {
+	if c.states != nil {
+		c.logf(p, format, args...)
+	}
+}
+
+// logStates logs the state of each replica that has changed, if the run is drawn.
+func (p *process) logStates() {
+	c := p.c
+	if c.states == nil {
+		return
+	}
+	for _, r := range p.replicas {
+		if state := r.describeState(); state != c.states[r] {
+			c.states[r] = state
+			c.logf(p, "region %d %s", r.id, state)
+		}
+	}
+}
+
+// describeState returns the state of a replica; "" if the store has never had it. The log of a store that is down is not shown.
+func (r *replicaState) describeState() string {
+	role := "down"
+	if r.p.core != nil {
+		role = "absent"
+		if log, exists, err := r.p.raftLog.State(r.id); exists && err == nil {
+			if role = "non-leader"; r.view.Leads() && r.view.Term == log.Hard.Term {
+				role = "leader"
+			}
+			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied), log.Truncated.Index+1, log.Last.Index,
+				func(index uint64) (uint64, error) { return r.p.raftLog.Term(r.id, index) })
+		}
+	}
+	if r.p.c.states[r] == "" {
+		return ""
+	}
+	return rafttest.FormatState(role, r.durable.hard.Term, 0, 1, 0, nil)
+}

@@ -1,0 +1,56 @@
+package study
+
+import (
+	"flag"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/browser"
+	"tinykv/labs/study/request"
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+var withBrowser = flag.Bool("browser", false, "open drawings in Chromium")
+
+func startBrowser(t *testing.T) *browser.Browser {
+	if !*withBrowser {
+		t.Skip("starts Chromium: make shrink")
+	}
+	return browser.Start(t)
+}
+
+func TestBrowserDrawsAPut(t *testing.T) {
+	b := startBrowser(t)
+	file := filepath.Join(t.TempDir(), "put.html")
+	require.NoError(t, Virtual.run(t.Context(), io.Discard, &request.Request{Names: []string{"parallel-append"}, HTML: file}))
+	for _, width := range []int{390, 1280} {
+		b.Open("file://"+file, width, 844)
+		var page struct{ Arrows, Width int }
+		b.Eval(`({ arrows: document.querySelectorAll(".arrow").length, width: document.documentElement.scrollWidth })`, &page)
+		assert.Equal(t, 6, page.Arrows, "the request, two appends, two acknowledgements and the reply")
+		assert.Equal(t, width, page.Width)
+		b.Click(".row.send")
+		b.Press("ArrowDown")
+		b.Await(`document.querySelector("#states").textContent.startsWith("Logs at 0.500 ms")`)
+	}
+	assert.Empty(t, b.Errors())
+}
+
+func TestBrowserDrawsEveryRole(t *testing.T) {
+	b := startBrowser(t)
+	var page rafttest.Timeline
+	for _, role := range []raft.StateType{raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader} {
+		page.EventLog = append(page.EventLog, "1.0 n1 "+rafttest.FormatState(role.String(), 1, 0, 1, 0, nil))
+	}
+	file := filepath.Join(t.TempDir(), "roles.html")
+	require.NoError(t, os.WriteFile(file, page.HTML(), 0o644))
+	b.Open("file://"+file, 390, 844)
+	require.Empty(t, b.Errors())
+	b.Await(`document.querySelectorAll(".row.state").length === 4 && document.querySelectorAll("[stroke-width='11']").length === 1`)
+}
