@@ -95,6 +95,10 @@ func TestContradictionIsInvalid(t *testing.T) {
 			"1 .-. 1/1 11,12 11 5 -> invalid  1:.-.",
 			"1 .-. 1/1 11 11 5    -> ok  1:.-.",
 		},
+		"the order of the peers is no contradiction": {
+			"1 .-. 2/1 11,12 11 5 -> ok  1:.-.",
+			"1 .-. 2/1 12,11 11 5 -> ok  1:.-.",
+		},
 	})
 }
 
