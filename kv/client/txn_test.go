@@ -228,6 +228,21 @@ func TestLockedKeyCannotConflict(t *testing.T) {
 	})
 }
 
+func TestCommitDoesNotTakeTheLockOfALiveTransaction(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		holder, writer := begin(t, c), begin(t, c)
+		require.NoError(t, holder.LockKeys(t.Context(), []byte("a")))
+		require.NoError(t, writer.LockKeys(t.Context(), []byte("b")))
+		require.NoError(t, set(writer, "a", "writer"))
+		failed := make(chan error, 1)
+		go func() { failed <- writer.Commit(t.Context()) }()
+		assert.NoError(t, holder.LockKeys(t.Context(), []byte("b")), "the lock of the waiting commit expires")
+		assert.NoError(t, holder.Commit(t.Context()))
+		assert.Error(t, <-failed)
+	})
+}
+
 func TestDeadlockEndsOneTransaction(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

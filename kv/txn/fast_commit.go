@@ -36,10 +36,11 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	if !req.AsyncCommit && !req.OnePC {
 		return Prewritten{}
 	}
-	var ts uint64
+	ts := req.StartTS + 1
 	repeated, added := false, false
 	for _, t := range targets {
 		switch {
+		case t.Op == OpCheckNotExists: // it leaves no lock, and other clients compute the commit timestamp from the locks
 		case t.existing == nil:
 			added = true
 			if t.replaced != nil {
@@ -53,7 +54,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		}
 	}
 	if added {
-		ts = max(ts, req.MinCommitTS, req.StartTS+1, req.ForUpdateTS+1, req.MaxReadTS+1)
+		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
 		if req.MaxCommitTS > 0 && ts > req.MaxCommitTS {
 			return Prewritten{}
 		}

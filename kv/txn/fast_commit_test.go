@@ -20,6 +20,10 @@ func TestAsyncCommit(t *testing.T) {
 		"a part was prewritten for two phases": `
 			prewrite 10 a=1       -> ok
 			prewrite 10 a=1 b=1 --async -> ok`,
+		"a key without a lock doesn't raise the timestamp": `
+			prewrite 10 a=1 !b --async --max-read=30 -> ok, commits at 31
+			prewrite 10 a=1 !b --async --max-read=40 -> ok, commits at 31
+			prewrite 10 !c --async --primary=a --max-read=40 -> ok, commits at 11`,
 		"the secondaries decide": `
 			prewrite 10 a=1 b=1 c=1 --async --max-read=30 -> ok, commits at 31
 			status 10 a --now=99s -> locked, min-commit 31

@@ -6,7 +6,6 @@
 package txn
 
 import (
-	"errors"
 	"fmt"
 
 	"tinykv/kv/engine"
@@ -35,7 +34,8 @@ type LockRequest struct {
 	ReturnValues bool // return the values of the keys
 	OnlyIfExists bool // don't lock keys without a value
 
-	// Force locks keys that have a version above ForUpdateTS, too. Their locks and results are as of that version.
+	// Force locks keys that have a version above ForUpdateTS, too. Their locks and results are as of that version. The version
+	// remains a conflict if NotExists or OnlyIfExists forbids the lock.
 	Force bool
 }
 
@@ -87,6 +87,7 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, k LockK
 		return LockedKey{}, err
 	}
 	key, conflictTS := mvcc.NewKey(k.Key), uint64(0)
+	var conflict *WriteConflictError // that Force overrides
 	lock, err := reader.Lock(key)
 	switch {
 	case err != nil:
@@ -99,13 +100,11 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, k LockK
 	case lock != nil && req.Force && lock.ForUpdateTS > req.ForUpdateTS:
 		conflictTS = lock.ForUpdateTS
 	case lock == nil:
-		err := checkLockable(reader, req, k)
-		var conflict *WriteConflictError
-		if req.Force && errors.As(err, &conflict) {
-			conflictTS, err = conflict.ConflictCommitTS, nil
-		}
-		if err != nil {
+		if conflict, err = checkLockable(reader, req, k); err != nil {
 			return LockedKey{}, err
+		}
+		if conflict != nil {
+			conflictTS = conflict.ConflictCommitTS
 		}
 	}
 	forUpdateTS := max(req.ForUpdateTS, conflictTS)
@@ -114,7 +113,9 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, k LockK
 	switch {
 	case err != nil:
 		return LockedKey{}, err
-	case result.Found && k.NotExists && lock == nil:
+	case conflict != nil && (result.Found && k.NotExists || !result.Found && req.OnlyIfExists):
+		return LockedKey{}, conflict
+	case result.Found && k.NotExists:
 		return LockedKey{}, &AlreadyExistError{Key: k.Key}
 	case !result.Found && req.OnlyIfExists, lock != nil && lock.ForUpdateTS >= req.ForUpdateTS:
 		return result, nil
@@ -148,24 +149,29 @@ func (req *LockRequest) lock(previous *mvcc.Lock, forUpdateTS uint64) mvcc.Lock 
 	return lock
 }
 
-// checkLockable reports why the transaction can't lock an unlocked key: it has a version above ForUpdateTS,
-// or the transaction was rolled back.
-func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) error {
+// checkLockable returns an error if the transaction can't lock an unlocked key: the key has a version above ForUpdateTS, or the
+// transaction was rolled back. With Force, the conflict with such a version is the first result instead.
+func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) (overridden *WriteConflictError, err error) {
 	newest, found, err := reader.Newest(mvcc.NewKey(k.Key), Latest)
 	if err != nil || !found || newest.CommitTS < req.StartTS {
-		return err
+		return nil, err
 	}
 	outcome, _, err := reader.Outcome(mvcc.NewKey(k.Key), req.StartTS)
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case outcome == mvcc.RolledBack:
-		return &PessimisticLockRolledBackError{StartTS: req.StartTS, Key: k.Key}
-	case newest.CommitTS > req.ForUpdateTS:
-		return &WriteConflictError{StartTS: req.StartTS, Key: k.Key, Primary: req.Primary, Reason: PessimisticRetry,
-			ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+		return nil, &PessimisticLockRolledBackError{StartTS: req.StartTS, Key: k.Key}
+	case newest.CommitTS <= req.ForUpdateTS:
+		return nil, nil
 	}
-	return nil
+	conflict := &WriteConflictError{StartTS: req.StartTS, Key: k.Key, Primary: req.Primary, Reason: PessimisticRetry,
+		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+	// A committed transaction must not get its lock back: resolving that lock would overwrite its version.
+	if req.Force && outcome != mvcc.Committed {
+		return conflict, nil
+	}
+	return nil, conflict
 }
 
 // UnlockKeys returns the batch that releases pessimistic locks of a transaction which it took at or below forUpdateTS. The
@@ -192,14 +198,14 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 }
 
 // lockedError returns the error of a prewrite that meets the lock of another transaction. If it should have had its own lock on
-// the key, there is nothing to wait for. Another key of a pessimistic transaction is protected by a lock that it has, so the
+// the key, there is nothing to wait for. A key with CheckNothing is protected by another pessimistic lock, so the
 // other transaction can't be about to commit: a time to live of 0 tells the client to end it at once.
 func (req *PrewriteRequest) lockedError(m Mutation, lock *mvcc.Lock) error {
 	if req.ForUpdateTS > 0 && m.Check == CheckLock {
 		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
 	}
 	locked := &KeyIsLockedError{Key: m.Key, Lock: *lock}
-	if req.ForUpdateTS > 0 {
+	if req.ForUpdateTS > 0 && m.Check == CheckNothing {
 		locked.Lock.TTL = 0
 	}
 	return locked

@@ -44,6 +44,23 @@ func TestPessimisticLocks(t *testing.T) {
 			lock 10 30 a --force  -> exists
 			prewrite 10 a?=2 --for-update=30 --expect=25 -> PessimisticLockNotFound
 			prewrite 10 a?=2 --for-update=30 --expect=30 -> ok`,
+		"a forced lock that arrives after the commit": `
+			lock 10 10 a --force  -> none
+			prewrite 10 a?=1 --for-update=10 -> ok
+			commit 10 15 a        -> ok
+			lock 10 10 a --force  -> WriteConflict(PessimisticRetry, 15)
+			resolve 10 15         -> ok
+			get 20 a              -> 1`,
+		"a newer version that prevents a forced lock is a conflict": `
+			prewrite 20 a=1 -b    -> ok
+			commit 20 25 a b      -> ok
+			lock 10 12 !a --force -> WriteConflict(PessimisticRetry, 25)
+			lock 10 12 b --force --if-exists --values -> WriteConflict(PessimisticRetry, 25)`,
+		"a key that the transaction has locked must not exist": `
+			prewrite 5 a=0        -> ok
+			commit 5 6 a          -> ok
+			lock 10 10 a          -> exists
+			lock 10 12 !a         -> AlreadyExist`,
 		"release": `
 			lock 10 10 a b        -> none none
 			unlock 10 9 a         -> ok
@@ -102,6 +119,11 @@ func TestPessimisticPrewrite(t *testing.T) {
 			commit 20 25 a        -> ok
 			prewrite 10 a=1 --for-update=30 --check -> WriteConflict(LazyUniquenessCheck, 25)
 			prewrite 30 +a=1 --for-update=30 --check -> AlreadyExist`,
+		"a lost lock comes before the failed assertion that it causes": `
+			prewrite 20 index=2 row=2 -> ok
+			commit 20 25 index row -> ok
+			prewrite 10 index=1 row?=1 --for-update=10 --assert=none -> PessimisticLockNotFound
+			prewrite 10 index=1 --for-update=10 --assert=none -> AssertionFailed(20, 25)`,
 		"late prewrites of unlocked keys": `
 			prewrite 10 a=1 --for-update=10 -> ok
 			commit 10 15 a        -> ok

@@ -114,6 +114,7 @@ type target struct {
 	existing   *mvcc.Lock      // the transaction has prewritten the key before: it stays as it is
 	replaced   *mvcc.Lock      // the pessimistic lock that the new one replaces, or nil
 	lastChange mvcc.LastChange // for OpLock
+	assertion  error           // the result of checkAssertion
 }
 
 // prewriteKey decides whether the transaction may lock the key of a mutation.
@@ -145,9 +146,7 @@ func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target,
 		}
 	}
 	if m.Assertion != AssertNothing {
-		if err := checkAssertion(reader, req.StartTS, t); err != nil {
-			return t, err
-		}
+		t.assertion = checkAssertion(reader, req.StartTS, t)
 	}
 	if m.Op == OpLock {
 		t.lastChange, err = reader.LastChange(t.key, Latest)
@@ -217,10 +216,14 @@ func (req *PrewriteRequest) unlessCommitted(reader *mvcc.Reader, t target, err e
 }
 
 // write returns the batch that locks the targets, or that commits them at once if the transaction allows it.
+// Error: that of a target's assertion. It comes last, because a conflict on another key may be its cause.
 func (req *PrewriteRequest) write(targets []target) (Prewritten, *engine.Batch, error) {
 	batch := &engine.Batch{}
 	result := req.commitTimestamps(targets)
 	for _, t := range targets {
+		if t.assertion != nil {
+			return Prewritten{}, nil, t.assertion
+		}
 		if t.existing != nil || t.Op == OpCheckNotExists {
 			continue
 		}

@@ -43,6 +43,7 @@ type commit struct {
 	// The shorter ways that are still possible.
 	async, onePhase bool
 	unanswered      bool // a copy of a prewrite may still arrive
+	requested       bool // request has been called
 
 	minCommitTS uint64 // the transaction must not commit below it
 	commitTS    uint64
@@ -226,7 +227,9 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 		MinCommitTS: c.minCommitTS, ForUpdateTS: c.forUpdateTS,
 	}
 	req.AsyncCommit, req.OnePC = c.async, c.onePhase && len(mutations) == len(c.mutations)
-	c.blocked.Store(len(mutations) < len(c.mutations)) // the others are locked, and these were not
+	// A repeated request has met locks. Meanwhile the transaction may hold its own, from other parts or from LockKeys.
+	c.blocked.Store(c.requested && (len(mutations) < len(c.mutations) || c.forUpdateTS > 0))
+	c.requested = true
 	if c.async {
 		req.Secondaries = c.keys()[1:]
 	}

@@ -128,9 +128,6 @@ func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedErro
 // statusOf returns the status of the transaction that has left a lock. If the lock of the primary has expired, the transaction is
 // decided afterwards. callerTS is the timestamp of a read that has met the lock, or 0.
 func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, now uint64) (txn.Status, error) {
-	if lock.TTL == 0 { // the store says that the transaction can no longer commit: see txn.PrewriteRequest
-		now = txn.MaxTimestamp
-	}
 	status, err := cluster.CheckStatus(ctx, txn.StatusRequest{
 		Primary: lock.Primary, StartTS: lock.StartTS, CallerStartTS: callerTS, CurrentTS: now,
 		RollbackIfNotExist: expired(lock, now), ResolvingPessimisticLock: lock.Kind == mvcc.KindPessimistic, VerifyIsPrimary: true,
