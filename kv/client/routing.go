@@ -75,6 +75,10 @@ func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder)
 	if err != nil {
 		return c.sendFailed(ctx, at, addr, req, err)
 	}
+	if isUndetermined(res) { // its region error doesn't mean that the command had no effect
+		return outcome{err: fmt.Errorf("store %d at %s lost the command", at.peer.StoreID, addr), retry: true, undetermined: true,
+			reason: noLeader}
+	}
 	if e := res.GetRegionError(); e != nil {
 		action := classify(e)
 		c.updateCache(at, action)
@@ -90,10 +94,6 @@ func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder)
 	c.mu.Lock()
 	c.cache.markReachable(at)
 	c.mu.Unlock()
-	if isUndetermined(res) {
-		return outcome{err: fmt.Errorf("store %d at %s lost the command", at.peer.StoreID, addr), retry: true, undetermined: true,
-			reason: noLeader}
-	}
 	return outcome{res: res}
 }
 

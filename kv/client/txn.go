@@ -79,6 +79,9 @@ func (c *Client) runOnce(ctx context.Context, f func(*Txn) error) error {
 
 // isConflict reports whether a transaction has failed because of others, and may succeed when it begins again.
 func isConflict(err error) bool {
+	if errors.Is(err, ErrUndetermined) { // it might commit twice
+		return false
+	}
 	return errors.As(err, new(*txn.WriteConflictError)) || errors.As(err, new(*txn.TxnLockNotFoundError)) ||
 		errors.Is(err, ErrDeadlock)
 }

@@ -42,6 +42,8 @@ type txnCluster struct {
 	allTS   int // timestamps that clients got
 	entries int // batches that the stores wrote
 	terms   map[uint64]uint64
+
+	afterWrite func() error // if not nil, it gives the result of a write that has taken effect
 }
 
 // inVirtualTime runs a test with a cluster whose regions end at the keys bounds.
@@ -136,7 +138,10 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 		}
 	}
 	s.entries++
-	return s.engine.Write(batch, engine.Buffered)
+	if err := s.engine.Write(batch, engine.Buffered); err != nil || s.afterWrite == nil {
+		return err
+	}
+	return s.afterWrite()
 }
 
 // region returns the region of a request, if this store leads it. Needs mu.

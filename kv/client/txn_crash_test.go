@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/region"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -194,5 +195,32 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 		next.Rollback()
 		require.NoError(t, set(txn, "a", "late", "z", "late"))
 		require.Error(t, txn.Commit(ctx))
+	})
+}
+
+func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{arrives: func(req any) bool { return !isA[*kvrpcpb.TxnHeartBeatRequest](req) }})
+		runs := 0
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
+			require.NoError(t, txn.LockKeys(t.Context(), []byte("count")))
+			if runs++; runs == 1 {
+				put(t, cluster.connect(&link{}), "count", "10")
+			}
+			return increment(t, txn, "count")
+		}))
+		assert.Equal(t, "11", get(t, begin(t, c), "count"))
+	})
+}
+
+func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		cluster.afterWrite = func() error {
+			clear(cluster.leaders)
+			return &region.UndeterminedError{}
+		}
+		txn := begin(t, cluster.connect(&link{}))
+		require.NoError(t, set(txn, "a", "1"))
+		assert.ErrorIs(t, txn.Commit(t.Context()), client.ErrUndetermined)
 	})
 }

@@ -40,7 +40,8 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	case e.GetDeadlock() != nil:
 		d := e.GetDeadlock()
 		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one", ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
-	case e.GetRetryable() != "":
+	case e.GetRetryable() != "",
+		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"), strings.HasPrefix(e.GetAbort(), "PessimisticLockRolledBack"):
 		return &txn.TxnLockNotFoundError{StartTS: startTS}
 	case strings.HasPrefix(e.GetAbort(), txn.ErrResultTooLarge.Error()):
 		return fmt.Errorf("%w: %s", ErrTooLarge, e.GetAbort())

@@ -25,5 +25,7 @@
 //
 // # What it leaves out
 //
+// Pipelined transactions, the isolation level RCCheckTS, and sampling scans. Only leaders serve stale reads.
+//
 // Encryption and authentication.
 package server

@@ -192,3 +192,18 @@ func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 	assert.Equal(t, "deadline is exceeded", resp.GetRegionError().GetServerIsBusy().GetReason())
 	assert.False(t, errors.Is(errDeadlineExceeded, context.DeadlineExceeded))
 }
+
+func TestOnlyTransactionsRepeatAnUndeterminedWrite(t *testing.T) {
+	srv := newTestServer(t, failingStorage{&region.UndeterminedError{}}, Options{})
+	assert.NotNil(t, srv.prewrite(10, "a").GetRegionError().GetStaleCommand())
+	assert.NotNil(t, srv.commit(10, 15, "a").GetRegionError().GetStaleCommand())
+	put, err := srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: []byte("a")})
+	require.NoError(t, err)
+	assert.Nil(t, put.GetRegionError())
+}
+
+func TestRegionErrorOfUnsafeDestroyRangeIsAText(t *testing.T) {
+	resp := &kvrpcpb.UnsafeDestroyRangeResponse{}
+	setError(resp.ProtoReflect(), &region.NotLeaderError{}, nil)
+	assert.NotEmpty(t, resp.GetError())
+}

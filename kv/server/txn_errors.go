@@ -5,9 +5,14 @@ package server
 import (
 	"errors"
 
+	"github.com/dgryski/go-farm"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"tinykv/kv/mvcc"
+	"tinykv/kv/region"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
+	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -52,9 +57,32 @@ func keyError(err error) *kvrpcpb.KeyError {
 	case errors.As(err, &inADeadlock):
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
 			LockTs: inADeadlock.LockedBy, LockKey: userKey(inADeadlock.Key), DeadlockKey: userKey(inADeadlock.Waiting.Key),
+			DeadlockKeyHash: farm.Fingerprint64(userKey(inADeadlock.Waiting.Key)),
 		}}
 	}
 	return &kvrpcpb.KeyError{Abort: err.Error()}
+}
+
+// addTxnError sets the other fields of a failed response that TiKV's client relies on.
+func addTxnError(resp protoreflect.Message, err error, req any) {
+	switch resp.Interface().(type) {
+	case *kvrpcpb.PrewriteResponse, *kvrpcpb.CommitResponse, *kvrpcpb.BatchRollbackResponse, *kvrpcpb.CleanupResponse,
+		*kvrpcpb.CheckTxnStatusResponse, *kvrpcpb.CheckSecondaryLocksResponse, *kvrpcpb.ResolveLockResponse,
+		*kvrpcpb.TxnHeartBeatResponse, *kvrpcpb.PessimisticLockResponse, *kvrpcpb.PessimisticRollbackResponse:
+		// After a key error alone, the client would report a failure for a transaction that may commit. A region error makes it
+		// repeat the command, and so learn the outcome.
+		if errors.As(err, new(*region.UndeterminedError)) {
+			setRegionError(resp, &errorpb.Error{Message: err.Error(), StaleCommand: &errorpb.StaleCommand{}})
+		}
+	}
+	switch resp := resp.Interface().(type) {
+	case *kvrpcpb.PessimisticLockResponse: // a forced lock always has a result
+		if req, _ := req.(*kvrpcpb.PessimisticLockRequest); req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
+			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed}}
+		}
+	case *kvrpcpb.UnsafeDestroyRangeResponse: // the client ignores its region error
+		resp.Error = err.Error()
+	}
 }
 
 // userKey returns the user's key of one that this process has encoded.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgryski/go-farm"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -246,6 +247,7 @@ func TestDeadlockIsReported(t *testing.T) {
 	deadlock := (<-srv.lock(srv.ctx(), 20, "a", 0)).GetErrors()[0].GetDeadlock()
 	assert.Equal(t, uint64(10), deadlock.GetLockTs())
 	assert.Equal(t, "a", string(deadlock.GetLockKey()))
+	assert.Equal(t, farm.Fingerprint64([]byte("b")), deadlock.GetDeadlockKeyHash())
 	leave()
 	<-waits
 	srv.waiting(0)
@@ -283,6 +285,17 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), second.GetMinCommitTs())
 	assert.Equal(t, uint64(1001), allocated.Load(), "one timestamp for each leadership")
+}
+
+// The reader passes all locks of the transaction afterwards, on any store.
+func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv, _ := fastServer(t, storage)
+	_, err := srv.kv.KvCheckTxnStatus(srv.ctx(), &kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 10, CallerStartTs: 2000})
+	require.NoError(t, err)
+	resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
+	require.NoError(t, err)
+	assert.Equal(t, uint64(2001), resp.GetOnePcCommitTs())
 }
 
 // A read of the future must not make transactions commit there.

@@ -103,6 +103,7 @@ func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*k
 func (s *Server) KvCheckTxnStatus(ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest) (*kvrpcpb.CheckTxnStatusResponse, error) {
 	resp := &kvrpcpb.CheckTxnStatusResponse{}
 	keys := [][]byte{req.GetPrimaryKey()}
+	s.fastCommits.observe(req.GetCallerStartTs()) // the caller may read past the transaction's locks
 	err := s.execute(ctx, req.GetContext(), req.GetLockTs(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
 		status, batch, err := txn.CheckStatus(snap, txn.StatusRequest{
 			Primary: req.GetPrimaryKey(), StartTS: req.GetLockTs(),
@@ -257,6 +258,7 @@ func (s *Server) KvDeleteRange(ctx context.Context, req *kvrpcpb.DeleteRangeRequ
 
 // UnsafeDestroyRange removes all versions and locks of a range in the regions that this store leads. The client calls it on every store. No
 // transaction may use the range ever again. TiKV bypasses the log; we don't, so the other replicas of a region do the same.
+// A region that has no leader during the call keeps its data.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {

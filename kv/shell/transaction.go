@@ -98,6 +98,8 @@ func explain(err error) error {
 	var locked *txn.KeyIsLockedError
 	var gone *txn.TxnLockNotFoundError
 	switch {
+	case errors.Is(err, client.ErrUndetermined): // its cause doesn't say whether the transaction has committed
+		return err
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
 		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
 	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:

@@ -4,6 +4,7 @@ package shell
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/node"
+	"tinykv/kv/txn"
 )
 
 var (
@@ -109,4 +111,8 @@ func TestEndOfASessionReleasesItsLocks(t *testing.T) {
 	require.NoError(t, shells["two"].RunLine(t.Context(), "begin"))
 	require.NoError(t, shells["two"].RunLine(t.Context(), "lock a"))
 	shells["two"].rollback()
+}
+
+func TestUndeterminedCommitIsNotExplainedAsAFailure(t *testing.T) {
+	assert.ErrorIs(t, explain(errors.Join(client.ErrUndetermined, &txn.KeyIsLockedError{})), client.ErrUndetermined)
 }

@@ -115,14 +115,14 @@ func (e *CommittedError) Error() string {
 }
 
 // PessimisticLockNotFoundError : a pessimistic transaction has lost its lock on the key, and another one may have written it.
-// Start it again.
+// Start it again. The protocol has no field for this error and the next one, so clients find their names in the text.
 type PessimisticLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
 }
 
 func (e *PessimisticLockNotFoundError) Error() string {
-	return fmt.Sprintf("transaction %d has lost its pessimistic lock on key %s", e.StartTS, quote(e.Key))
+	return fmt.Sprintf("PessimisticLockNotFound: transaction %d has lost its pessimistic lock on key %s", e.StartTS, quote(e.Key))
 }
 
 // PessimisticLockRolledBackError : the transaction was rolled back and can't lock the key. Start it again.
@@ -132,7 +132,7 @@ type PessimisticLockRolledBackError struct {
 }
 
 func (e *PessimisticLockRolledBackError) Error() string {
-	return fmt.Sprintf("transaction %d was rolled back and can't lock key %s", e.StartTS, quote(e.Key))
+	return fmt.Sprintf("PessimisticLockRolledBack: transaction %d was rolled back and can't lock key %s", e.StartTS, quote(e.Key))
 }
 
 // TooOldError : the transaction began before the safe point of garbage collection, so it may miss data and conflicts. Start it again.
