@@ -122,7 +122,7 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 		`tinykv_requests_total{method="RawPut",outcome="ok"} 3`,
 		`tinykv_requests_total{method="RawGet",outcome="ok"} 1`,
 		"tinykv_engine_syncs_total 3",
-		`tinykv_request_duration_seconds_count{method="RawPut"} 3`,
+		`tikv_grpc_msg_duration_seconds_count{type="raw_put"} 3`,
 		"tinykv_refused_connections_total 0",
 	} {
 		assert.Contains(t, metrics, want+"\n")

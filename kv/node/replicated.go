@@ -99,6 +99,7 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport})
+	n.registry.MustRegister(diskMetrics{n.dir.Engine(), map[string]engine.Engine{"kv": data, "raft": logEngine}})
 	n.goUntilClosed(s.watchLearners)
 	n.goUntilClosed(s.removeForgottenPeers)
 	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })

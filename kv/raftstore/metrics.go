@@ -43,9 +43,9 @@ func NewMetrics() *Metrics {
 		dataSyncs:    counter("data_syncs_total", "Syncs of the data. After them, the raft log can be compacted."),
 		sent:         counter("messages_sent_total", "Messages sent to other stores."),
 		received:     counter("messages_received_total", "Messages received from other stores."),
-		taken:        histogram("events_per_turn", "Events that share a turn of the loop.", prometheus.ExponentialBuckets(1, 2, 14)),
-		logDuration:  histogram("log_write_duration_seconds", "Duration of a write to the raft log with its sync.", duration),
-		dataDuration: histogram("data_write_duration_seconds", "Duration of a write to the data.", duration),
+		taken:        histogram(prefix+"events_per_turn", "Events that share a turn of the loop.", prometheus.ExponentialBuckets(1, 2, 14)),
+		logDuration:  histogram("tikv_raftstore_append_log_duration_seconds", "Duration of a write to the raft log with its sync.", duration),
+		dataDuration: histogram(prefix+"data_write_duration_seconds", "Duration of a write to the data.", duration),
 		reads: vector("reads_total", "Reads, by the way in which the leader confirmed its leadership: lease, index.",
 			"way"),
 		answers: vector("answers_total",
@@ -58,6 +58,7 @@ func NewMetrics() *Metrics {
 	return m
 }
 
+// prefix begins the names of the metrics that TiKV does not have.
 const prefix = "tinykv_store_"
 
 func counter(name, help string) prometheus.Counter {
@@ -65,7 +66,7 @@ func counter(name, help string) prometheus.Counter {
 }
 
 func histogram(name, help string, buckets []float64) prometheus.Histogram {
-	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: buckets})
+	return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 }
 
 func vector(name, help, label string) *prometheus.CounterVec {
@@ -73,7 +74,7 @@ func vector(name, help, label string) *prometheus.CounterVec {
 }
 
 var (
-	regionsDesc = prometheus.NewDesc(prefix+"regions", "Peers on this store, by role.", []string{"role"}, nil)
+	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count", "Peers on this store: region (all), leader.", []string{"type"}, nil)
 	termDesc    = prometheus.NewDesc(prefix+"region_term", "Raft term of a peer.", []string{"region"}, nil)
 	appliedDesc = prometheus.NewDesc(prefix+"region_applied_index",
 		"Index of the last applied log entry of a peer.", []string{"region"}, nil)
@@ -129,13 +130,13 @@ func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 }
 
 func collectViews(c chan<- prometheus.Metric, views []replica.View) {
-	roles := map[string]float64{"leader": 0, "follower": 0}
+	leaders := 0.0
 	for i, v := range views {
-		role, leads := "follower", 0.0
+		leads := 0.0
 		if v.Leads() {
-			role, leads = "leader", 1
+			leads = 1
 		}
-		roles[role]++
+		leaders += leads
 		if i >= maxRegionGauges {
 			continue
 		}
@@ -145,9 +146,8 @@ func collectViews(c chan<- prometheus.Metric, views []replica.View) {
 		c <- gauge(lastDesc, float64(v.Last), id)
 		c <- gauge(leadsDesc, leads, id)
 	}
-	for role, n := range roles {
-		c <- gauge(regionsDesc, n, role)
-	}
+	c <- gauge(regionsDesc, float64(len(views)), "region")
+	c <- gauge(regionsDesc, leaders, "leader")
 }
 
 func gauge(d *prometheus.Desc, value float64, label string) prometheus.Metric {

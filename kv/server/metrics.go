@@ -3,10 +3,25 @@
 package server
 
 import (
+	"cmp"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"tinykv/proto/tikvpb"
 )
+
+// messageTypes are TiKV's labels for methods, such as kv_batch_get for KvBatchGet. In a frame that method is called BatchGet.
+var messageTypes = func() map[string]string {
+	types, wordEnd := map[string]string{}, regexp.MustCompile(`([a-z])([A-Z])`)
+	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
+		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
+		types[m.MethodName], types[strings.TrimPrefix(m.MethodName, "Kv")] = label, label
+	}
+	return types
+}()
 
 // Metrics counts requests, unary ones and those in frames. It is a prometheus.Collector.
 type Metrics struct {
@@ -24,10 +39,10 @@ func NewMetrics() *Metrics {
 			Help: "Requests, by method and outcome: ok, region_error, key_error (a lock or a conflict), error, status (a gRPC status).",
 		}, []string{"method", "outcome"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "tinykv_request_duration_seconds",
+			Name:    "tikv_grpc_msg_duration_seconds",
 			Help:    "Time from the arrival of a request to its response, by method.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2, 18), // 50 microseconds to 6.5 seconds
-		}, []string{"method"}),
+		}, []string{"type"}),
 		running: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "tinykv_requests_running",
 			Help: "Requests in progress.",
@@ -70,5 +85,5 @@ func (m *Metrics) observe(method string, took time.Duration, err error, req any)
 		outcome = "key_error"
 	}
 	m.requests.WithLabelValues(method, outcome).Inc()
-	m.duration.WithLabelValues(method).Observe(took.Seconds())
+	m.duration.WithLabelValues(cmp.Or(messageTypes[method], method)).Observe(took.Seconds())
 }

@@ -24,6 +24,7 @@ type Engine struct {
 	gate gate.Gate
 
 	unlogged bool // Options.Unlogged
+	stalls   stalls
 }
 
 var _ engine.Engine = (*Engine)(nil)
@@ -44,7 +45,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	}
 	e := &Engine{dir: dir, lock: lock, unlogged: opts.Unlogged}
 	if err = checkManifest(opts.FS, dir); err == nil {
-		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock))
+		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock, &e.stalls))
 	}
 	switch {
 	case err == nil:

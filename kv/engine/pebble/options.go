@@ -90,7 +90,7 @@ func (o *Options) cacheSize() int64 {
 	return cacheBytes + 2*int64(o.shape().memTableBytes)
 }
 
-func pebbleOptions(opts Options, lock *pebble.Lock) *pebble.Options {
+func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Options {
 	log, shape := opts.Logger, opts.shape()
 	o := &pebble.Options{
 		FS:                          opts.FS,
@@ -110,7 +110,11 @@ func pebbleOptions(opts Options, lock *pebble.Lock) *pebble.Options {
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				log.Error("pebble: corrupt data", "file", i.Path, "err", i.Details.Error())
 			},
-			WriteStallBegin: func(i pebble.WriteStallBeginInfo) { log.Warn("pebble: writes wait", "reason", i.Reason) },
+			WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
+				stalls.begin()
+				log.Warn("pebble: writes wait", "reason", i.Reason)
+			},
+			WriteStallEnd: stalls.end,
 		},
 	}
 	for i := range o.Levels {

@@ -1,0 +1,68 @@
+// What the engine does in the background, and how long writes have waited for it.
+
+package pebble
+
+import (
+	"sync"
+	"time"
+)
+
+// Stats describe the files of an engine, and count its work since Open.
+type Stats struct {
+	DiskBytes uint64  // of all files
+	Tables    []int64 // by level
+
+	Flushes, Compactions                        int64
+	CompactionReadBytes, CompactionWrittenBytes uint64
+	PendingCompactionBytes                      uint64 // an estimate
+
+	Stalled time.Duration // how long writes have waited for flushes and compactions
+}
+
+// Stats returns the present statistics. Error: engine.ErrClosed.
+func (e *Engine) Stats() (Stats, error) {
+	if err := e.gate.Enter(); err != nil {
+		return Stats{}, err
+	}
+	defer e.gate.Leave()
+	m := e.db.Metrics()
+	s := Stats{
+		DiskBytes: m.DiskSpaceUsage(), Flushes: m.Flush.Count, Compactions: m.Compact.Count,
+		PendingCompactionBytes: m.Compact.EstimatedDebt, Stalled: e.stalls.total(),
+	}
+	for _, level := range m.Levels {
+		s.Tables = append(s.Tables, level.TablesCount)
+		s.CompactionReadBytes += level.TableBytesRead
+		s.CompactionWrittenBytes += level.TableBytesCompacted
+	}
+	return s, nil
+}
+
+// stalls adds up the duration of write stalls. Pebble has one at a time.
+type stalls struct {
+	mu    sync.Mutex // guards all below
+	ended time.Duration
+	since time.Time // zero: writes don't wait
+}
+
+func (s *stalls) begin() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.since = time.Now()
+}
+
+func (s *stalls) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended, s.since = s.ended+time.Since(s.since), time.Time{}
+}
+
+// total includes the present stall, so that a long one is visible before it ends.
+func (s *stalls) total() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.IsZero() {
+		return s.ended
+	}
+	return s.ended + time.Since(s.since)
+}

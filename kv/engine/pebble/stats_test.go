@@ -1,0 +1,41 @@
+package pebble
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestStatsCountFlushesAndCompactions(t *testing.T) {
+	e, err := Open(t.TempDir(), Options{})
+	require.NoError(t, err)
+	defer e.Close()
+	for range 2 {
+		require.NoError(t, e.db.Set([]byte("k"), []byte("v"), pebble.NoSync))
+		require.NoError(t, e.db.Flush())
+	}
+	require.NoError(t, e.db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	s, err := e.Stats()
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, s.Flushes)
+	assert.NotZero(t, s.Compactions)
+	assert.NotZero(t, s.CompactionWrittenBytes)
+	assert.Equal(t, []int64{0, 0, 0, 0, 0, 0, 1}, s.Tables)
+}
+
+func TestStallCountsBeforeItEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s stalls
+		events := pebbleOptions(Options{}.withDefaults(""), nil, &s).EventListener
+		events.WriteStallBegin(pebble.WriteStallBeginInfo{})
+		time.Sleep(time.Second)
+		assert.Equal(t, time.Second, s.total())
+		events.WriteStallEnd()
+		time.Sleep(time.Second)
+		assert.Equal(t, time.Second, s.total())
+	})
+}

@@ -1,0 +1,72 @@
+// Metrics of the disk and the engines, with TiKV's names.
+
+package node
+
+import (
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+)
+
+var (
+	storeSizeDesc = prometheus.NewDesc("tikv_store_size_bytes",
+		"The disk: its capacity, what is available, and what the engines have used.", []string{"type"}, nil)
+	engineSizeDesc        = engineDesc("size_bytes", "Size of the files of an engine.")
+	tablesDesc            = engineDesc("num_files_at_level", "Tables in a level of an engine.", "level")
+	engineEventsDesc      = engineDesc("event_total", "Finished background work: flush, compaction.", "type")
+	compactionFlowDesc    = engineDesc("compaction_flow_bytes", "What compactions have done: bytes_read, bytes_written.", "type")
+	pendingCompactionDesc = engineDesc("pending_compaction_bytes", "Estimate of what compactions have yet to write.")
+	stallDesc             = engineDesc("stall_micro_seconds", "How long writes have waited for flushes and compactions.")
+)
+
+func engineDesc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc("tikv_engine_"+name, help, append([]string{"db"}, labels...), nil)
+}
+
+// diskMetrics implements prometheus.Collector.
+type diskMetrics struct {
+	dir     string
+	engines map[string]engine.Engine // by the label db: kv for the data, raft for the log
+}
+
+// Describe implements prometheus.Collector.
+func (m diskMetrics) Describe(c chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, c) }
+
+// Collect implements prometheus.Collector.
+func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, value uint64, labels ...string) {
+		c <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
+	}
+	counter := func(d *prometheus.Desc, value uint64, labels ...string) {
+		c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), labels...)
+	}
+	capacity, available := diskSpace(m.dir)
+	gauge(storeSizeDesc, capacity, "capacity")
+	gauge(storeSizeDesc, available, "available")
+	used := uint64(0)
+	for db, e := range m.engines {
+		p, ok := e.(*pebble.Engine)
+		if !ok {
+			return // badger has no statistics
+		}
+		s, err := p.Stats()
+		if err != nil {
+			return // the store stops
+		}
+		used += s.DiskBytes
+		gauge(engineSizeDesc, s.DiskBytes, db)
+		for level, tables := range s.Tables {
+			gauge(tablesDesc, uint64(tables), db, strconv.Itoa(level))
+		}
+		counter(engineEventsDesc, uint64(s.Flushes), db, "flush")
+		counter(engineEventsDesc, uint64(s.Compactions), db, "compaction")
+		counter(compactionFlowDesc, s.CompactionReadBytes, db, "bytes_read")
+		counter(compactionFlowDesc, s.CompactionWrittenBytes, db, "bytes_written")
+		gauge(pendingCompactionDesc, s.PendingCompactionBytes, db)
+		counter(stallDesc, uint64(s.Stalled.Microseconds()), db)
+	}
+	gauge(storeSizeDesc, used, "used")
+}
