@@ -91,7 +91,8 @@ var directions = map[string][]string{
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
 	"scheduler/server":              {"scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/mvcc/...", "kv/region/...", "proto/..."},
-	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/atomicfile", "kv/listener", "kv/security"},
+	"scheduler/httpapi":             {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/region", "proto/..."},
+	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/atomicfile", "kv/listener", "kv/security"},
 	"scheduler/client":              {"scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 	"scheduler":                     {"scheduler/...", "kv/listener", "kv/security"},
 

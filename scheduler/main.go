@@ -25,7 +25,6 @@ import (
 
 	"tinykv/kv/listener"
 	"tinykv/kv/security"
-	"tinykv/scheduler/balance"
 	"tinykv/scheduler/node"
 	"tinykv/scheduler/server"
 )
@@ -69,7 +68,7 @@ func newCommand() *cobra.Command {
 			if err := checkEtcd(&o, cmd.Flags().Changed); err != nil {
 				return err
 			}
-			if err := checkBalance(o.Balance); err != nil {
+			if err := server.CheckBalance(o.Balance); err != nil {
 				return err
 			}
 			if len(o.ListenPeerURLs) == 0 && o.InitialCluster != "" {
@@ -108,13 +107,8 @@ func newCommand() *cobra.Command {
 	o.certificates.AddFlags(flags)
 	flags.Var(&o.API, "api", "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw (raw pairs only, whose "+
 		"regions split at any key); it can't be changed later")
-	flags.IntVar(&o.Balance.Replicas, "max-replicas", 3, "replicas of each region, an odd number")
-	flags.StringSliceVar(&o.Balance.LocationLabels, "location-labels", nil, "`KEYS` of the labels that say where a store is, "+
-		"such as zone,host: replicas are kept apart")
-	flags.DurationVar(&o.Balance.DownAfter, "max-store-down-time", 30*time.Minute, "how long a store may be silent before its "+
-		"replicas are replaced")
-	flags.Uint64Var(&o.Balance.MaxMergeMiB, "max-merge-region-size", 20, "neighbours that both have fewer `MiB` merge; 0: none do")
-	flags.DurationVar(&o.Balance.SplitMergeInterval, "split-merge-interval", time.Hour, "how long after its split a region does not merge")
+	o.Balance = server.DefaultBalance()
+	flags.AddFlagSet(server.BalanceFlags(&o.Balance))
 	flags.Uint64Var(&o.recoverCluster, "recover-cluster", 0,
 		"`ID` of a cluster whose scheduler has lost its data; this one continues it")
 	flags.TimeVar(&o.recoverAfter, "recover-after", time.Time{}, []string{time.RFC3339},
@@ -140,22 +134,6 @@ func checkEtcd(o *options, isSet func(flag string) bool) error {
 		if err := new(urlFlag).Set(endpoint); err != nil {
 			return fmt.Errorf("--etcd-endpoints %q: %w", endpoint, err)
 		}
-	}
-	return nil
-}
-
-// minStoreDownTime is two heartbeats of a store. Otherwise the replicas of a store that serves would be replaced.
-const minStoreDownTime = 20 * time.Second
-
-func checkBalance(o balance.Options) error {
-	if o.Replicas < 1 || o.Replicas%2 == 0 {
-		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures", o.Replicas)
-	}
-	if o.SplitMergeInterval <= 0 {
-		return fmt.Errorf("--split-merge-interval %v: use a time such as 1h", o.SplitMergeInterval)
-	}
-	if o.DownAfter < minStoreDownTime {
-		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"tinykv/kv/region"
@@ -18,6 +19,7 @@ import (
 
 // Scheduler is the part of the scheduler's client that Regions needs.
 type Scheduler interface {
+	Members(ctx context.Context) (scheduler.Members, error)
 	RegionByID(ctx context.Context, id uint64) (scheduler.RegionInfo, bool, error)
 	Store(ctx context.Context, id uint64) (scheduler.StoreInfo, error)
 	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
@@ -31,6 +33,19 @@ type Regions struct {
 
 // retryPause is the time between two attempts. A new leader reports itself at once.
 const retryPause = 100 * time.Millisecond
+
+// Undrain ends the drain of a store, so that regions move to it again. PD has no gRPC call for that.
+func (r Regions) Undrain(ctx context.Context, storeID uint64) error {
+	if _, err := r.Scheduler.Store(ctx, storeID); err != nil {
+		return err
+	}
+	members, err := r.Scheduler.Members(ctx)
+	if err != nil {
+		return err
+	}
+	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
+	return Command(ctx, r.TLS, leader, fmt.Sprintf("/pd/api/v1/store/%d/state", storeID), url.Values{"state": {"Up"}})
+}
 
 // TransferLeader makes a store the leader of a region.
 func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) error {

@@ -22,6 +22,8 @@ import (
 
 // testCluster has region 7, and stores whose status pages change it. It is also the scheduler.
 type testCluster struct {
+	Scheduler // for the methods that no test calls
+
 	t       *testing.T
 	servers map[uint64]*httptest.Server
 

@@ -23,10 +23,15 @@ import (
 )
 
 // startCluster starts stores 1, 2, 3 and so on, and waits until each has a replica.
-func startCluster(t *testing.T, stores int) (nodes []*Node) {
+func startCluster(t *testing.T, stores int) []*Node {
+	t.Helper()
+	return startStores(t, startScheduler(t), stores)
+}
+
+func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 	t.Helper()
 	cfg := config(t)
-	cfg.Schedulers = []string{startScheduler(t)}
+	cfg.Schedulers = []string{scheduler}
 	for range stores {
 		cfg.DataDir = filepath.Join(t.TempDir(), "data")
 		nodes = append(nodes, start(t, cfg))

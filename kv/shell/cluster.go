@@ -23,6 +23,7 @@ func clusterCommands() []command {
 			long:    "It happens in the background, as soon as there are enough other stores. stores shows how many are left.",
 			example: []string{"drain 3"}, run: runDrain,
 		},
+		{name: "undrain", args: "ID", min: 1, max: 1, short: "end a drain: the store gets replicas again", run: runUndrain},
 		{
 			name: "remove-store", args: "ID", min: 1, max: 1, short: "remove a store that has no replicas, permanently",
 			long:    "It can't join again. Another store may have its address.",
@@ -139,6 +140,14 @@ func runDrain(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, err
 	}
 	return okResult{true}, s.opts.Cluster.DrainStore(ctx, id)
+}
+
+func runUndrain(ctx context.Context, s *Shell, in input) (result, error) {
+	id, err := parseStoreID(in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return okResult{true}, s.opts.Regions.Undrain(ctx, id)
 }
 
 func parseStoreID(arg []byte) (id uint64, err error) {

@@ -38,6 +38,10 @@ func (m *memoryCluster) Move(_ context.Context, region, from, to uint64) error {
 	return m.record("move", region, from, to)
 }
 
+func (m *memoryCluster) Undrain(_ context.Context, store uint64) error {
+	return m.record("undrain", store)
+}
+
 func (m *memoryCluster) Merge(_ context.Context, region, target uint64) error {
 	return m.record("merge", region, target)
 }

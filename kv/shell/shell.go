@@ -52,6 +52,7 @@ type Regions interface {
 	AddPeer(ctx context.Context, region, store uint64) error
 	RemovePeer(ctx context.Context, region, store uint64) error
 	Move(ctx context.Context, region, from, to uint64) error
+	Undrain(ctx context.Context, store uint64) error
 	Merge(ctx context.Context, region, target uint64) error
 	Check(ctx context.Context, region uint64) (admin.Checksum, error)
 }

@@ -371,7 +371,7 @@ func TestCommandsReturnClientErrors(t *testing.T) {
 	args := map[string]string{
 		"put": "a 1", "get": "a", "delete": "a", "delete-range": "a b", "cas": "a 1 2", "ttl": "a", "batch-get": "a",
 		"batch-put": "a 1", "batch-delete": "a", "region": "a", "mvcc": "a",
-		"remove-store": "2", "drain": "2",
+		"remove-store": "2", "drain": "2", "undrain": "2",
 		"split": "a", "transfer": "1 2", "add-peer": "1 2", "remove-peer": "1 2", "move": "1 2 3", "merge": "1 2", "check": "1",
 	}
 	for _, c := range newTable(nil) {

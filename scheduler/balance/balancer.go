@@ -44,6 +44,8 @@ type Balancer struct {
 	targets map[uint64]uint64    // the source of a merge, by its target
 
 	groups map[string]map[uint64]bool // regions that were scattered, by group
+
+	pausedUntil int64
 }
 
 // seen is what a balancer remembers of a region, to notice the changes that it has not ordered.
@@ -58,13 +60,23 @@ type seen struct {
 
 // New returns a balancer without operators. A store that has not sent a heartbeat since now counts as silent from now on.
 func New(opts Options, now int64) *Balancer {
+	b := &Balancer{started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
+		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}}
+	b.SetOptions(opts)
+	return b
+}
+
+// SetOptions replaces the options. Running operators continue.
+func (b *Balancer) SetOptions(opts Options) {
 	opts.Replicas = cmp.Or(opts.Replicas, 3)
 	opts.DownAfter = cmp.Or(opts.DownAfter, 30*time.Minute)
 	opts.AddLimit = cmp.Or(opts.AddLimit, 4)
 	opts.SplitMergeInterval = cmp.Or(opts.SplitMergeInterval, time.Hour)
-	return &Balancer{opts: opts, started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
-		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}}
+	b.opts = opts
 }
+
+// Options returns the options, with defaults in the place of zeros.
+func (b *Balancer) Options() Options { return b.opts }
 
 // Operators returns the running operators, ascending by region.
 func (b *Balancer) Operators() []Operator {
@@ -156,7 +168,7 @@ func (b *Balancer) isBusy(regionID uint64) bool {
 }
 
 // isSettled reports whether the leader and the members of a region have stayed as they are for a while, apart from changes by operators.
-// It records what it sees of the region.
+// It records what it sees of the region. During a pause no region is settled.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
@@ -172,7 +184,7 @@ func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 		s.confVer, s.term, s.version, s.keys = epoch.ConfVer, r.Term, epoch.Version, r.Region.Range
 		b.seen[r.Region.ID] = s
 	}
-	return s.changed == 0 || now-s.changed >= handsOff.Milliseconds()
+	return !b.IsPaused(now) && (s.changed == 0 || now-s.changed >= handsOff.Milliseconds())
 }
 
 // Order returns what the leader of a region has to do now, or false. Call it after each heartbeat of the region. The order is for the epoch

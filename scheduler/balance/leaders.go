@@ -72,9 +72,7 @@ func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int
 		if b.isBusy(r.Region.ID) || len(successors) == 0 {
 			continue
 		}
-		s := b.seen[r.Region.ID]
-		s.changed = now
-		b.seen[r.Region.ID] = s
+		b.leaveAlone(r.Region.ID, now)
 		to := slices.MinFunc(successors, func(a, b *store) int { return leaders[a.id] - leaders[b.id] })
 		if leaders[r.Leader.StoreID] >= leaders[to.id]+2 {
 			leaders[r.Leader.StoreID]--

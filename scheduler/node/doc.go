@@ -11,6 +11,8 @@
 //	│ embedded etcd (etcd.go), in DATA-DIR/member      │◄──────► their etcd
 //	└──────────────────────────────────────────────────┘  Raft
 //
+// The same port answers HTTP, with package httpapi (serve.go).
+//
 // A scheduler without others is a cluster of one member. It opens no port for other members.
 //
 // With an external etcd cluster (external.go) a scheduler has no directory, and forwards the calls of etcd's clients.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -76,6 +77,7 @@ type Node struct {
 	registration string   // the key of this scheduler in an external etcd
 	client       *clientv3.Client
 	server       *server.Server
+	http         *http.Server
 
 	err     chan error
 	closing sync.Once
@@ -112,7 +114,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	go func() { n.fail(n.server.Serve(cfg.TLS.Listener(cfg.Listener))) }()
+	n.serve(&cfg)
 	return n, nil
 }
 
@@ -154,6 +156,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {
 			err = n.server.Close(ctx)
+			_ = n.http.Close() // the error says that the listener is closed already
 		}
 		if n.registration != "" {
 			n.unregister(ctx)

@@ -24,7 +24,7 @@
 //
 // Invariants:
 //
-//  1. Acknowledged changes are durable: bootstrap, stores, ids, the timestamp bound, the safe point. Regions are a cache of what
+//  1. Acknowledged changes are durable: bootstrap, stores, settings, ids, the timestamp bound, the safe point. Regions are a cache of what
 //     the stores know, and are saved within a second.
 //  2. A scheduler that no longer leads saves nothing, and issues no ids and timestamps: each write is conditional on its leadership.
 //  3. Every response contains the cluster id, which is never 0, and a request with another cluster id is refused.

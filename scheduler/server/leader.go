@@ -25,17 +25,20 @@ type leader struct {
 	clusterID uint64
 	api       cluster.API
 	log       *slog.Logger
+	metrics   *metrics
 	now       func() time.Time
 	dial      []grpc.DialOption // for calls to stores
 
 	timestamps *timestamps
 	safePoints *safePoints
 
-	metaMu sync.Mutex // held from the decision about a change until its commit; taken before mu
+	metaMu   sync.Mutex // held from the decision about a change until its commit; taken before mu
+	settings Settings   // guarded by metaMu
 
 	mu       sync.RWMutex // guards the fields below
 	cluster  *cluster.Cluster
 	balancer *balance.Balancer
+	history  []StartedOperator
 	stores   map[uint64]responses // to the stores that lead regions
 
 	idsMu sync.Mutex // guards ids
@@ -48,7 +51,7 @@ type leader struct {
 }
 
 // newLeader loads the records, and creates those of a new cluster. The error is invalidRecords if another attempt doesn't help.
-func newLeader(ctx context.Context, l Leadership, opts *Options) (*leader, error) {
+func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*leader, error) {
 	found, err := loadRecords(ctx, opts.Member)
 	if err != nil {
 		return nil, err
@@ -70,15 +73,22 @@ func newLeader(ctx context.Context, l Leadership, opts *Options) (*leader, error
 	if err != nil {
 		return nil, invalidRecords{fmt.Errorf("the scheduler's records contradict each other: %w", err)}
 	}
+	balancing, err := found.settings.apply(opts.Balance)
+	if err != nil {
+		return nil, invalidRecords{fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err)}
+	}
+	if len(found.settings) > 0 {
+		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
+	}
 	err = save(l, map[string]any{recordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids})
 	if err != nil {
 		return nil, err
 	}
 	s := &leader{
-		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, now: opts.Now,
+		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, now: opts.Now, metrics: m, settings: found.settings,
 		dial:       append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts.DialOptions...),
 		timestamps: newTimestamps(l, opts, int64(found.timestamp.Bound)), safePoints: &safePoints{records: l, SafePoints: found.safePoints},
-		cluster: c, balancer: balance.New(opts.Balance, opts.Now().UnixMilli()), stores: map[uint64]responses{},
+		cluster: c, balancer: balance.New(balancing, opts.Now().UnixMilli()), stores: map[uint64]responses{},
 		ids:            cluster.NewIDs(found.ids.Bound, 0),
 		regionsChanged: make(chan struct{}, 1), savedRegions: map[uint64]region.Epoch{}, stopping: make(chan struct{}),
 	}

@@ -39,7 +39,7 @@ func (s *Server) GetClusterInfo(context.Context, *pdpb.GetClusterInfoRequest) (*
 	}, nil
 }
 
-// GetClusterConfig returns the cluster id and the number of replicas, which is that of the first region.
+// GetClusterConfig returns the cluster id and the number of replicas that a region should have.
 func (s *Server) GetClusterConfig(
 	_ context.Context, req *pdpb.GetClusterConfigRequest,
 ) (*pdpb.GetClusterConfigResponse, error) {
@@ -47,11 +47,8 @@ func (s *Server) GetClusterConfig(
 	if err != nil {
 		return nil, err
 	}
-	replicas := 1
 	l.mu.RLock()
-	if first, ok := l.cluster.RegionByKey(nil); ok {
-		replicas = len(first.Region.Peers)
-	}
+	replicas := l.balancer.Options().Replicas
 	l.mu.RUnlock()
 	return &pdpb.GetClusterConfigResponse{
 		Header: s.header(), Cluster: &metapb.Cluster{Id: s.clusterID, MaxPeerCount: uint32(replicas)},

@@ -22,6 +22,8 @@ const (
 	// maxResponses is how many responses may wait for a store that is slow to receive them. Others are dropped: the next
 	// heartbeat of the region brings the order again.
 	maxResponses = 1024
+	// maxHistory is how many started operators the leader remembers.
+	maxHistory = 1000
 )
 
 // responses go to one store.
@@ -54,6 +56,10 @@ func (l *leader) patrol() {
 func (l *leader) startOperators(started []balance.Operator) {
 	for _, o := range started {
 		l.log.Info("operator started", "region", o.RegionID, "reason", o.Reason, "steps", o.Steps)
+		l.metrics.operators.WithLabelValues(o.Reason).Inc()
+		l.mu.Lock()
+		l.history = append(l.history[max(0, len(l.history)+1-maxHistory):], StartedOperator{o, l.now()})
+		l.mu.Unlock()
 		l.sendOrder(o.RegionID)
 	}
 }

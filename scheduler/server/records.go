@@ -19,6 +19,7 @@ const (
 	recordTimestamp = "timestamp" // bound: all allocated timestamps are below it
 	recordIDs       = "ids"       // bound: all allocated ids are below it
 	recordSafePoint = "safepoint" // cluster.SafePoints
+	recordSettings  = "settings"  // Settings
 	regionPrefix    = "region/"   // region.Region, by id; about as of a second ago
 )
 
@@ -29,6 +30,7 @@ type records struct {
 	meta           cluster.Meta // the zero Meta: there is no cluster yet
 	timestamp, ids boundRecord
 	safePoints     cluster.SafePoints
+	settings       Settings
 	regions        []region.Region
 }
 
@@ -42,7 +44,9 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 		return nil, fmt.Errorf("load the scheduler's records: %w", err)
 	}
 	r := &records{}
-	fixed := map[string]any{recordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints}
+	fixed := map[string]any{
+		recordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints, recordSettings: &r.settings,
+	}
 	for name, value := range values {
 		into, known := fixed[name]
 		if strings.HasPrefix(name, regionPrefix) {

@@ -50,6 +50,7 @@ func (s *Server) RegionHeartbeat(
 			return err
 		}
 		err = l.handleHeartbeat(req, out)
+		s.metrics.countHeartbeat(err)
 		if err == nil || errors.Is(err, cluster.ErrStale) {
 			return nil
 		}

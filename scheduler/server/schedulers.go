@@ -3,10 +3,51 @@
 package server
 
 import (
+	"time"
+
 	"tinykv/kv/region"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 )
+
+// State is the leader's state. It is valid only during the call that gets it, and heartbeats wait for that call.
+type State struct {
+	Cluster  *cluster.Cluster
+	Balancer *balance.Balancer
+	History  []StartedOperator // the last ones of this leadership, the oldest first
+	Now      int64             // milliseconds since 1970
+}
+
+// StartedOperator is an operator as it was at its start.
+type StartedOperator struct {
+	Operator balance.Operator
+	At       time.Time
+}
+
+func (l *leader) state() State { return State{l.cluster, l.balancer, l.history, l.now().UnixMilli()} }
+
+// Inspect calls read, which must change nothing, and returns its error.
+func (s *Server) Inspect(read func(State) error) error {
+	l, err := s.leading()
+	if err != nil {
+		return err
+	}
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return read(l.state())
+}
+
+// Schedule calls decide, which may change the balancer, and returns its results. It sends the first orders of the new operators.
+func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (started []balance.Operator, err error) {
+	l, err := s.leading()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { l.startOperators(started) }() // after the unlock
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return decide(l.state())
+}
 
 // SetLeaderPolicy evicts all leaders from a store, grants it the leaders of all its regions, or ends either. The policy is durable, and
 // cluster.Store.Leaders shows it. Errors: those of cluster.Cluster.SetLeaderPolicy.
@@ -16,6 +57,15 @@ func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) er
 		return err
 	}
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.SetLeaderPolicy(storeID, policy) })
+}
+
+// DrainStore moves all replicas of a store to others. Errors: those of cluster.Cluster.DrainStore.
+func (s *Server) DrainStore(storeID uint64) error {
+	l, err := s.leading()
+	if err != nil {
+		return err
+	}
+	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.DrainStore(storeID) })
 }
 
 // UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors: those of cluster.Cluster.UndrainStore.
@@ -29,13 +79,7 @@ func (s *Server) UndrainStore(storeID uint64) error {
 
 // ScatterLeaders spreads the leaders of the regions in a range evenly, once. It returns the operators that it has started.
 func (s *Server) ScatterLeaders(keys region.Range) ([]balance.Operator, error) {
-	l, err := s.leading()
-	if err != nil {
-		return nil, err
-	}
-	l.mu.Lock()
-	started := l.balancer.ScatterLeaders(l.cluster, keys, l.now().UnixMilli())
-	l.mu.Unlock()
-	l.startOperators(started)
-	return started, nil
+	return s.Schedule(func(s State) ([]balance.Operator, error) {
+		return s.Balancer.ScatterLeaders(s.Cluster, keys, s.Now), nil
+	})
 }

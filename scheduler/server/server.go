@@ -57,6 +57,7 @@ type Server struct {
 	clusterID uint64
 	log       *slog.Logger
 	grpc      *grpc.Server
+	metrics   *metrics
 
 	leader       atomic.Pointer[leader] // nil: this server does not lead
 	otherCluster atomic.Uint64          // the last cluster for which this scheduler got a request by mistake
@@ -72,7 +73,7 @@ type Server struct {
 // New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors are one line with the remedy: a
 // damaged record, or ctx has ended.
 func New(ctx context.Context, opts Options) (*Server, error) {
-	s := &Server{opts: opts.withDefaults(), failed: make(chan error, 1)}
+	s := &Server{opts: opts.withDefaults(), metrics: newMetrics(), failed: make(chan error, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.log, s.grpc = s.opts.Logger, s.opts.GRPC
 	if s.grpc == nil {
@@ -139,7 +140,7 @@ func (s *Server) campaign(leads chan<- struct{}) {
 			sleep(s.ctx, campaignPause)
 			continue
 		}
-		l, err := newLeader(s.ctx, leadership, &s.opts)
+		l, err := newLeader(s.ctx, leadership, &s.opts, s.metrics)
 		if err != nil {
 			leadership.Resign(context.WithoutCancel(s.ctx))
 			if errors.As(err, &invalidRecords{}) {

@@ -5,6 +5,7 @@ package server
 import (
 	"context"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -102,7 +103,9 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 		if err != nil {
 			return err
 		}
+		start := time.Now()
 		grant, err := l.timestamps.get(stream.Context(), req.GetCount())
+		s.metrics.timestamps.Observe(time.Since(start).Seconds())
 		if err != nil {
 			return toStatus(err)
 		}

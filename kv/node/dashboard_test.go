@@ -1,0 +1,81 @@
+package node
+
+import (
+	"encoding/json"
+	"net"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	scheduler "tinykv/scheduler/node"
+)
+
+var (
+	// selector matches a metric in a query, and its label matchers. The name of a function is followed by a parenthesis.
+	selector     = regexp.MustCompile(`\b([a-z]+_\w+)(\{.*?\}|[^\w(]|$)`)
+	labelMatcher = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
+	legendLabel  = regexp.MustCompile(`\{\{(\w+)\}\}`)
+)
+
+// clusterMetrics returns the lines of /metrics of a scheduler and of three stores that have served a write.
+func clusterMetrics(t *testing.T) []string {
+	lis, err := net.Listen("tcp", anyPort)
+	require.NoError(t, err)
+	addr := lis.Addr().String()
+	s, err := scheduler.Start(step(t), scheduler.Config{
+		Listener: lis, DataDir: t.TempDir(), AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: addr}},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.Close(step(t)) })
+	nodes := startStores(t, addr, 3)
+	require.NoError(t, connect(t, addr).Put(step(t), []byte("k"), []byte("v")))
+	text := get(t, &Node{statusAddr: addr}, "/metrics")
+	for _, n := range nodes {
+		text += get(t, n, "/metrics")
+	}
+	return strings.Split(text, "\n")
+}
+
+func TestDashboardShowsMetricsThatExist(t *testing.T) {
+	var dashboard struct {
+		Panels []struct {
+			Title, Type string
+			Targets     []struct{ Expr, LegendFormat string }
+		}
+	}
+	text, err := os.ReadFile("../../doc/grafana.json")
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &dashboard))
+	require.NotEmpty(t, dashboard.Panels)
+	all := clusterMetrics(t)
+	for _, panel := range dashboard.Panels {
+		assert.Equal(t, panel.Type == "row", len(panel.Targets) == 0, panel.Title)
+		for _, query := range panel.Targets {
+			metrics := selector.FindAllStringSubmatch(query.Expr, -1)
+			assert.NotEmpty(t, metrics, panel.Title)
+			for _, metric := range metrics {
+				series := matching(all, "^"+metric[1]+"[{ ]")
+				for _, label := range labelMatcher.FindAllStringSubmatch(metric[2], -1) {
+					series = matching(series, `\b`+label[1]+`="(`+label[2]+`)"`)
+				}
+				for _, label := range legendLabel.FindAllStringSubmatch(query.LegendFormat, -1) {
+					if label[1] != "instance" { // Prometheus adds it
+						series = matching(series, `\b`+label[1]+`="`)
+					}
+				}
+				assert.NotEmpty(t, series, "%s: no process has %s with the labels of %q", panel.Title, metric[0], query.LegendFormat)
+			}
+		}
+	}
+}
+
+func matching(lines []string, pattern string) []string {
+	wanted := regexp.MustCompile(pattern)
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !wanted.MatchString(line) })
+}

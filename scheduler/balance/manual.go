@@ -1,0 +1,123 @@
+// What administrators order: single operators, and pauses. These operators take only safe steps, as all others do (B1). A method that
+// starts one returns it, or returns cluster.ErrInvalid and changes nothing.
+
+package balance
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tinykv/scheduler/cluster"
+)
+
+const manualReason = "ordered by an administrator"
+
+// MoveLeader transfers the leadership of a region to a store.
+func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64) ([]Operator, error) {
+	r, err := b.idleRegion(c, regionID)
+	if err != nil || r.Leader.StoreID == to {
+		return nil, err
+	}
+	all := b.survey(c, now)
+	if !slices.Contains(all.successors(r), all.get(to)) {
+		return nil, invalid("store %d can't lead region %d: use a store with a healthy voter, that no leader policy excludes", to, regionID)
+	}
+	return b.startManual(c, all, r, transfer(r, manualReason, all.get(to)), now)
+}
+
+// MoveReplica adds a replica on the store to, and then removes that on the store from. One of the two may be 0, for none.
+func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, now int64) ([]Operator, error) {
+	r, err := b.idleRegion(c, regionID)
+	if err != nil {
+		return nil, err
+	}
+	if from == 0 && to == 0 {
+		return nil, invalid("name a store")
+	}
+	all := b.survey(c, now)
+	var source, target *store
+	if from != 0 {
+		if source = all.get(from); !slices.Contains(all.peersOf(r), source) {
+			return nil, invalid("region %d has no replica on store %d: use one of its stores", regionID, from)
+		}
+	}
+	if to != 0 {
+		if target = all.get(to); !target.accepts || slices.Contains(all.peersOf(r), target) {
+			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, has space, and has none yet", to, regionID)
+		}
+	}
+	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
+}
+
+// MergeInto moves a region to the stores of a neighbour, and merges it into that.
+func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now int64) ([]Operator, error) {
+	r, sourceErr := b.idleRegion(c, sourceID)
+	target, targetErr := b.idleRegion(c, targetID)
+	if err := cmp.Or(sourceErr, targetErr); err != nil {
+		return nil, err
+	}
+	if !precedes(r, target) && !precedes(target, r) {
+		return nil, invalid("regions %d and %d are not neighbours: use regions with a common boundary", sourceID, targetID)
+	}
+	all := b.survey(c, now)
+	steps := all.mergeSteps(r, target)
+	if steps == nil || !all.isHealthy(r) || !all.isHealthy(target) {
+		return nil, invalid("regions %d and %d need healthy replicas on the same stores: move or repair them first", sourceID, targetID)
+	}
+	return b.startManual(c, all, r, &Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}, now)
+}
+
+func precedes(left, right *cluster.RegionInfo) bool {
+	return len(left.Region.Range.End) > 0 && bytes.Equal(left.Region.Range.End, right.Region.Range.Start)
+}
+
+// Cancel ends the operator of a region, and reports whether there was one. Steps that are done are not undone.
+func (b *Balancer) Cancel(regionID uint64, now int64) bool {
+	if b.running[regionID] == nil {
+		return false
+	}
+	delete(b.running, regionID)
+	b.leaveAlone(regionID, now)
+	return true
+}
+
+// PauseUntil stops balancing and merging until a time. Regions still get the replicas that they lack, and follow leader policies.
+func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
+
+// IsPaused reports whether a pause lasts.
+func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
+
+// idleRegion returns a region that can get an operator.
+func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
+	r, known := c.RegionByID(id)
+	switch {
+	case !known:
+		return nil, invalid("region %d is unknown: correct the id", id)
+	case r.Term == 0 || len(r.Learners) > 0 || b.isBusy(id):
+		return nil, invalid("region %d is changing: try again later, or cancel its operator", id)
+	}
+	return &r, nil
+}
+
+func (b *Balancer) startManual(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64) ([]Operator, error) {
+	// The steps after a new replica depend on it. Order checks them when their turn comes.
+	isSafe := func(s Step) bool { return b.isSafe(c, r, s, now) }
+	if o == nil || !isSafe(o.Steps[0]) || o.Steps[0].Kind != AddLearner && !isSafe(o.Steps[len(o.Steps)-1]) {
+		return nil, invalid("region %d would have no majority of healthy replicas: repair it first", r.Region.ID)
+	}
+	b.leaveAlone(r.Region.ID, now)
+	return b.start(nil, all, r, o, now), nil
+}
+
+// leaveAlone counts a region as changed by hand, so that the next patrol doesn't undo the change.
+func (b *Balancer) leaveAlone(regionID uint64, now int64) {
+	s := b.seen[regionID]
+	s.changed = now
+	b.seen[regionID] = s
+}
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", cluster.ErrInvalid, fmt.Sprintf(format, args...))
+}

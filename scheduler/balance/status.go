@@ -1,0 +1,46 @@
+// How stores and operators are shown to people.
+
+package balance
+
+import (
+	"fmt"
+	"strings"
+
+	"tinykv/scheduler/cluster"
+)
+
+// StoreStatus combines the state of a store with its silence.
+type StoreStatus string
+
+// The statuses, with PD's names.
+const (
+	Up           StoreStatus = "Up"
+	Disconnected StoreStatus = "Disconnected" // silent: it gets no replicas and no leaders
+	Down         StoreStatus = "Down"         // silent for Options.DownAfter: its replicas are replaced
+	Offline      StoreStatus = "Offline"
+	Tombstone    StoreStatus = "Tombstone"
+)
+
+// StoreStatus returns the status of a store.
+func (b *Balancer) StoreStatus(s *cluster.StoreInfo, now int64) StoreStatus {
+	switch {
+	case s.Store.State == cluster.Tombstone:
+		return Tombstone
+	case s.Store.State == cluster.Offline:
+		return Offline
+	case b.silence(s, now) >= b.opts.DownAfter:
+		return Down
+	case b.silence(s, now) >= disconnectedAfter:
+		return Disconnected
+	}
+	return Up
+}
+
+// String returns a line with the region, the reason and the steps that are left.
+func (o Operator) String() string {
+	steps := make([]string, len(o.Steps))
+	for i, step := range o.Steps {
+		steps[i] = step.String()
+	}
+	return fmt.Sprintf("region %d: %s (%s)", o.RegionID, o.Reason, strings.Join(steps, ", "))
+}

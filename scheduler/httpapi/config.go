@@ -1,0 +1,54 @@
+// The settings of the balancer, in PD's two sections.
+
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+
+	"tinykv/proto/metapb"
+	"tinykv/scheduler/server"
+)
+
+func clusterInfo(s server.State, _ *http.Request) (any, error) {
+	return &metapb.Cluster{Id: s.Cluster.ID(), MaxPeerCount: uint32(s.Balancer.Options().Replicas)}, nil
+}
+
+func sections(s server.State) map[string]map[string]any {
+	o := s.Balancer.Options()
+	return map[string]map[string]any{
+		"replication": {"max-replicas": o.Replicas, "location-labels": strings.Join(o.LocationLabels, ",")},
+		"schedule": {
+			"max-store-down-time":   o.DownAfter.String(),
+			"max-merge-region-size": o.MaxMergeMiB,
+			"split-merge-interval":  o.SplitMergeInterval.String(),
+		},
+	}
+}
+
+func config(s server.State, _ *http.Request) (any, error) { return sections(s), nil }
+
+func scheduleConfig(s server.State, _ *http.Request) (any, error) {
+	return sections(s)["schedule"], nil
+}
+
+func replicationConfig(s server.State, _ *http.Request) (any, error) {
+	return sections(s)["replication"], nil
+}
+
+// configure changes settings. A name may begin with its section.
+func (a *api) configure(r *http.Request) (any, error) {
+	if r.URL.Query().Has("ttlSecond") {
+		return nil, invalid("settings don't expire: leave out ttlSecond")
+	}
+	values, err := decode[map[string]any](r)
+	if err != nil {
+		return nil, err
+	}
+	changes := server.Settings{}
+	for name, value := range values {
+		changes[strings.TrimPrefix(strings.TrimPrefix(name, "schedule."), "replication.")] = fmt.Sprint(value)
+	}
+	return "the settings are saved", a.server.Configure(changes)
+}

@@ -1,0 +1,179 @@
+// The routes, and how results and errors become responses.
+
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+const (
+	prefix = "/pd/api/v1"
+
+	maxBodyBytes = 1 << 20
+	// requestLimit bounds a request. A split waits for a store.
+	requestLimit = 30 * time.Second
+)
+
+var errNotFound = errors.New("not found")
+
+type api struct {
+	server *server.Server
+	others *http.Client // for other schedulers
+}
+
+// endpoint returns the response to a request, as a value for package json.
+type endpoint func(*http.Request) (any, error)
+
+// New returns the handler of a scheduler. It asks the other schedulers for their health through transport.
+func New(s *server.Server, transport http.RoundTripper) http.Handler {
+	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingLimit}}
+	mux := http.NewServeMux()
+	for route, e := range map[string]endpoint{
+		"GET /ping":    ping,
+		"GET /health":  a.health,
+		"GET /members": a.members,
+		"GET /leader":  a.leader,
+
+		"GET /stores":            a.inspect(stores),
+		"GET /store/{id}":        a.inspect(storeByID),
+		"DELETE /store/{id}":     a.drain,
+		"POST /store/{id}/state": a.setState,
+
+		"GET /regions":               a.inspect(regions),
+		"GET /regions/key":           a.inspect(regionsInRange),
+		"GET /regions/store/{id}":    a.inspect(regionsOnStore),
+		"GET /regions/check/{check}": a.inspect(checkRegions),
+		"GET /regions/{order}":       a.inspect(topRegions),
+		"GET /region/id/{id}":        a.inspect(regionByID),
+		"GET /region/key/{key...}":   a.inspect(regionByKey),
+		"GET /hotspot/regions/read":  a.inspect(hotReads),
+		"GET /hotspot/regions/write": a.inspect(hotWrites),
+
+		"GET /operators":         a.inspect(operators),
+		"GET /operators/records": a.inspect(operatorHistory),
+		"GET /operators/{id}":    a.inspect(operatorOfRegion),
+		"POST /operators":        a.addOperator,
+		"DELETE /operators/{id}": a.cancelOperator,
+
+		"GET /schedulers":                             a.inspect(schedulers),
+		"POST /schedulers":                            a.addScheduler,
+		"POST /schedulers/{name}":                     a.pause,
+		"DELETE /schedulers/{name}":                   a.removeScheduler,
+		"GET /scheduler-config/{name}/list":           a.inspect(schedulerConfig),
+		"POST /scheduler-config/{name}/config":        a.addScheduler,
+		"DELETE /scheduler-config/{name}/delete/{id}": a.removeScheduler,
+
+		"GET /cluster":           a.inspect(clusterInfo),
+		"GET /config":            a.inspect(config),
+		"GET /config/schedule":   a.inspect(scheduleConfig),
+		"GET /config/replicate":  a.inspect(replicationConfig),
+		"POST /config":           a.configure,
+		"POST /config/schedule":  a.configure,
+		"POST /config/replicate": a.configure,
+	} {
+		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
+	}
+	mux.Handle("GET /metrics", metricsHandler(s))
+	mux.Handle("/", a.serve(unknownRoute))
+	return http.NewCrossOriginProtection().Handler(mux) // a website must not drain the stores of its visitor
+}
+
+func unknownRoute(r *http.Request) (any, error) {
+	return nil, fmt.Errorf("%s %s: %w: TinyKV has a part of PD's API, see doc/pd-api.md", r.Method, r.URL.EscapedPath(), errNotFound)
+}
+
+// inspect returns an endpoint that reads the leader's state.
+func (a *api) inspect(read func(server.State, *http.Request) (any, error)) endpoint {
+	return func(r *http.Request) (result any, err error) {
+		err = a.server.Inspect(func(s server.State) error {
+			result, err = read(s, r)
+			return err
+		})
+		return result, err
+	}
+}
+
+func (a *api) serve(e endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), requestLimit)
+		defer cancel()
+		r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+		r = r.WithContext(ctx)
+		result, err := e(r)
+		code := statusCode(err)
+		if err != nil {
+			result = err.Error()
+		}
+		if errors.Is(err, server.ErrNotLeader) {
+			if leader, known := a.otherLeader(r); known {
+				w.Header().Set("Location", leader+r.URL.RequestURI())
+				code, result = http.StatusTemporaryRedirect, "not leader: ask "+leader
+			}
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(code)
+		out := json.NewEncoder(w)
+		out.SetIndent("", "  ") // pd-ctl prints the response as it is
+		_ = out.Encode(result)  // an error means that the client has left
+	}
+}
+
+func statusCode(err error) int {
+	switch {
+	case err == nil:
+		return http.StatusOK
+	case errors.Is(err, cluster.ErrInvalid):
+		return http.StatusBadRequest
+	case errors.Is(err, errNotFound), errors.Is(err, cluster.ErrUnknownStore):
+		return http.StatusNotFound
+	case errors.Is(err, cluster.ErrTombstone):
+		return http.StatusGone
+	}
+	return http.StatusServiceUnavailable // no leader, no etcd or no store yet: the client may try again
+}
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", cluster.ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+// decode reads the body of a request.
+func decode[T any](r *http.Request) (body T, err error) {
+	in := json.NewDecoder(r.Body)
+	in.UseNumber()
+	if err := in.Decode(&body); err != nil {
+		return body, invalid("%v: send a JSON object, see doc/pd-api.md", err)
+	}
+	return body, nil
+}
+
+// pathID returns the id of the store or region in the path.
+func pathID(r *http.Request) (uint64, error) {
+	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil {
+		return 0, invalid("id %q: use a number", r.PathValue("id"))
+	}
+	return id, nil
+}
+
+// number returns a parameter of the query, or fallback if there is none.
+func number(r *http.Request, name string, fallback int) (int, error) {
+	text := r.URL.Query().Get(name)
+	if text == "" {
+		return fallback, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return 0, invalid("%s %q: use a number", name, text)
+	}
+	return n, nil
+}

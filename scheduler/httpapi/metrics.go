@@ -1,0 +1,97 @@
+// The state of the cluster as metrics, with PD's names. Only the leader has them, so sums over all schedulers are right.
+
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+var (
+	roleDesc    = prometheus.NewDesc("service_member_role", "1 if this scheduler leads.", []string{"service"}, nil)
+	clusterDesc = prometheus.NewDesc("pd_cluster_status",
+		"Stores by state, replicas (region_count), leaders, and bytes of all disks.", []string{"type"}, nil)
+	storeDesc = prometheus.NewDesc("pd_scheduler_store_status",
+		"Replicas of a store, their size in MiB, its leaders, and bytes of its disk.", []string{"address", "store", "type"}, nil)
+	regionsDesc = prometheus.NewDesc("pd_regions_status", "Regions with a problem.", []string{"type"}, nil)
+)
+
+// metricsHandler also serves the default registry, which has the metrics of etcd and of the Go runtime.
+func metricsHandler(s *server.Server) http.Handler {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(append(s.Metrics(), stateMetrics{s})...)
+	return promhttp.HandlerFor(prometheus.Gatherers{registry, prometheus.DefaultGatherer}, promhttp.HandlerOpts{})
+}
+
+// stateMetrics implements prometheus.Collector.
+type stateMetrics struct{ server *server.Server }
+
+// Describe implements prometheus.Collector.
+func (stateMetrics) Describe(c chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{roleDesc, clusterDesc, storeDesc, regionsDesc} {
+		c <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (m stateMetrics) Collect(c chan<- prometheus.Metric) {
+	leads := uint64(0)
+	_ = m.server.Inspect(func(s server.State) error { // an error means that another scheduler leads
+		leads = 1
+		collectStores(c, s)
+		collectRegions(c, s)
+		return nil
+	})
+	c <- gauge(roleDesc, leads, "PD")
+}
+
+func collectStores(c chan<- prometheus.Metric, s server.State) {
+	states, totals := map[balance.StoreStatus]uint64{}, map[string]uint64{}
+	for _, info := range s.Cluster.Stores() {
+		states[s.Balancer.StoreStatus(&info, s.Now)]++
+		if info.Store.State == cluster.Tombstone {
+			continue
+		}
+		totals["region_count"] += uint64(info.Load.Replicas)
+		totals["leader_count"] += uint64(info.Load.Leaders)
+		totals["storage_size"] += info.Stats.UsedSize
+		totals["storage_capacity"] += info.Stats.Capacity
+		for kind, value := range map[string]uint64{
+			"region_count": uint64(info.Load.Replicas), "region_size": uint64(info.Load.Bytes >> 20), "leader_count": uint64(info.Load.Leaders),
+			"store_capacity": info.Stats.Capacity, "store_available": info.Stats.Available, "store_used": info.Stats.UsedSize,
+		} {
+			c <- gauge(storeDesc, value, info.Store.Address, strconv.FormatUint(info.Store.ID, 10), kind)
+		}
+	}
+	for _, state := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down, balance.Offline, balance.Tombstone} {
+		c <- gauge(clusterDesc, states[state], "store_"+strings.ToLower(string(state))+"_count")
+	}
+	for kind, value := range totals {
+		c <- gauge(clusterDesc, value, kind)
+	}
+}
+
+func collectRegions(c chan<- prometheus.Metric, s server.State) {
+	all := allRegions(s)
+	for name, check := range checks {
+		count := uint64(0)
+		for i := range all {
+			if check(s, &all[i]) {
+				count++
+			}
+		}
+		c <- gauge(regionsDesc, count, strings.TrimSuffix(name, "-region")+"-region-count")
+	}
+}
+
+func gauge(d *prometheus.Desc, value uint64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
+}

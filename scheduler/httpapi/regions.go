@@ -1,0 +1,265 @@
+// Regions: by id, key, store, problem, size and flow. Keys are as the stores keep them: encoded, in a cluster for transactions.
+
+package httpapi
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+const (
+	// defaultLimit is PD's number of regions for a request without a limit.
+	defaultLimit = 16
+	// flowSeconds turns a rate into the amount that PD shows: that of one heartbeat interval of TiKV.
+	flowSeconds = 60
+)
+
+type regionJSON struct {
+	ID           uint64         `json:"id"`
+	StartKey     string         `json:"start_key"` // hexadecimal
+	EndKey       string         `json:"end_key"`
+	Epoch        epochJSON      `json:"epoch"`
+	Peers        []peerJSON     `json:"peers"`
+	Leader       peerJSON       `json:"leader,omitzero"`
+	DownPeers    []downPeerJSON `json:"down_peers,omitempty"`
+	PendingPeers []peerJSON     `json:"pending_peers,omitempty"`
+	WrittenBytes uint64         `json:"written_bytes"`
+	ReadBytes    uint64         `json:"read_bytes"`
+	WrittenKeys  uint64         `json:"written_keys"`
+	ReadKeys     uint64         `json:"read_keys"`
+	MiB          uint64         `json:"approximate_size"`
+	Keys         uint64         `json:"approximate_keys"`
+}
+
+type epochJSON struct {
+	ConfVer uint64 `json:"conf_ver"`
+	Version uint64 `json:"version"`
+}
+
+type peerJSON struct {
+	ID        uint64 `json:"id"`
+	StoreID   uint64 `json:"store_id"`
+	RoleName  string `json:"role_name"`
+	IsLearner bool   `json:"is_learner,omitempty"`
+}
+
+type downPeerJSON struct {
+	Peer peerJSON `json:"peer"`
+}
+
+func fromRegion(info *cluster.RegionInfo) regionJSON {
+	r, flow := info.Region, info.Flow
+	out := regionJSON{
+		ID: r.ID, StartKey: fmt.Sprintf("%X", r.Range.Start), EndKey: fmt.Sprintf("%X", r.Range.End),
+		Epoch: epochJSON{r.Epoch.ConfVer, r.Epoch.Version}, MiB: info.ApproximateSize >> 20, Keys: info.ApproximateKeys,
+		WrittenBytes: flow.Written.Bytes * flowSeconds, WrittenKeys: flow.Written.Keys * flowSeconds,
+		ReadBytes: flow.Read.Bytes * flowSeconds, ReadKeys: flow.Read.Keys * flowSeconds,
+	}
+	for _, p := range r.Peers {
+		peer := peerJSON{ID: p.ID, StoreID: p.StoreID, RoleName: "Voter"}
+		if slices.Contains(info.Learners, p.ID) {
+			peer.RoleName, peer.IsLearner = "Learner", true
+		}
+		out.Peers = append(out.Peers, peer)
+		if p == info.Leader {
+			out.Leader = peer
+		}
+		if slices.Contains(info.Down, p.ID) {
+			out.DownPeers = append(out.DownPeers, downPeerJSON{peer})
+		}
+		if slices.Contains(info.Pending, p.ID) {
+			out.PendingPeers = append(out.PendingPeers, peer)
+		}
+	}
+	return out
+}
+
+func fromRegions(infos []cluster.RegionInfo) any {
+	all := make([]regionJSON, len(infos))
+	for i := range infos {
+		all[i] = fromRegion(&infos[i])
+	}
+	return map[string]any{"count": len(all), "regions": all}
+}
+
+func allRegions(s server.State) []cluster.RegionInfo {
+	return s.Cluster.ScanRegions(region.Range{}, math.MaxInt)
+}
+
+func regions(s server.State, _ *http.Request) (any, error) { return fromRegions(allRegions(s)), nil }
+
+func regionByID(s server.State, r *http.Request) (any, error) {
+	id, err := pathID(r)
+	if err != nil {
+		return nil, err
+	}
+	info, known := s.Cluster.RegionByID(id)
+	if !known {
+		return nil, fmt.Errorf("region %d: %w: %s/regions lists all", id, errNotFound, prefix)
+	}
+	return fromRegion(&info), nil
+}
+
+func regionByKey(s server.State, r *http.Request) (any, error) {
+	// PD's clients escape the key as in a query, where + is a space.
+	text, _ := url.QueryUnescape(strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/")) // an escaped path is valid
+	key, err := toKey(text, r.URL.Query().Get("format"))
+	if err != nil {
+		return nil, err
+	}
+	info, known := s.Cluster.RegionByKey(key)
+	if !known {
+		return nil, fmt.Errorf("the region of key %q is unknown at present: try again", key)
+	}
+	return fromRegion(&info), nil
+}
+
+func toKey(text, format string) ([]byte, error) {
+	if format != "hex" {
+		return []byte(text), nil
+	}
+	key, err := hex.DecodeString(text)
+	if err != nil {
+		return nil, invalid("key %q: use pairs of hexadecimal digits", text)
+	}
+	return key, nil
+}
+
+// limitOf returns how many regions a request asks for. Zero and less mean all.
+func limitOf(r *http.Request) (int, error) {
+	limit, err := number(r, "limit", defaultLimit)
+	if limit <= 0 {
+		limit = math.MaxInt
+	}
+	return limit, err
+}
+
+func regionsInRange(s server.State, r *http.Request) (any, error) {
+	query := r.URL.Query()
+	start, startErr := toKey(query.Get("key"), query.Get("format"))
+	end, endErr := toKey(query.Get("end_key"), query.Get("format"))
+	limit, limitErr := limitOf(r)
+	if err := cmp.Or(startErr, endErr, limitErr); err != nil {
+		return nil, err
+	}
+	return fromRegions(s.Cluster.ScanRegions(region.Range{Start: start, End: end}, limit)), nil
+}
+
+func regionsOnStore(s server.State, r *http.Request) (any, error) {
+	id, err := pathID(r)
+	if err != nil {
+		return nil, err
+	}
+	return fromRegions(slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool {
+		_, has := info.Region.PeerOn(id)
+		return !has
+	})), nil
+}
+
+// checks are the problems that a region can have.
+var checks = map[string]func(server.State, *cluster.RegionInfo) bool{
+	"miss-peer": func(s server.State, r *cluster.RegionInfo) bool {
+		return len(r.Region.Peers) < s.Balancer.Options().Replicas
+	},
+	"extra-peer": func(s server.State, r *cluster.RegionInfo) bool {
+		return len(r.Region.Peers) > s.Balancer.Options().Replicas
+	},
+	"down-peer":    func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Down) > 0 },
+	"pending-peer": func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Pending) > 0 },
+	"learner-peer": func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Learners) > 0 },
+	"empty-region": func(_ server.State, r *cluster.RegionInfo) bool { return r.Term != 0 && r.ApproximateSize < 1<<20 },
+	"offline-peer": func(s server.State, r *cluster.RegionInfo) bool {
+		return slices.ContainsFunc(r.Region.Peers, func(p region.Peer) bool {
+			info, _ := s.Cluster.Store(p.StoreID) // an unknown store is not offline
+			return info.Store.State == cluster.Offline
+		})
+	},
+}
+
+func checkRegions(s server.State, r *http.Request) (any, error) {
+	check, known := checks[r.PathValue("check")]
+	if !known {
+		return nil, fmt.Errorf("check %q: %w: use one of %v", r.PathValue("check"), errNotFound, slices.Sorted(maps.Keys(checks)))
+	}
+	return fromRegions(slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool { return !check(s, &info) })), nil
+}
+
+// orders are the figures by which regions can be ranked.
+var orders = map[string]func(cluster.RegionInfo) uint64{
+	"size":      func(r cluster.RegionInfo) uint64 { return r.ApproximateSize },
+	"keys":      func(r cluster.RegionInfo) uint64 { return r.ApproximateKeys },
+	"readflow":  func(r cluster.RegionInfo) uint64 { return r.Flow.Read.Bytes },
+	"writeflow": func(r cluster.RegionInfo) uint64 { return r.Flow.Written.Bytes },
+}
+
+func topRegions(s server.State, r *http.Request) (any, error) {
+	figure, known := orders[r.PathValue("order")]
+	if !known {
+		return unknownRoute(r)
+	}
+	limit, err := limitOf(r)
+	if err != nil {
+		return nil, err
+	}
+	all := allRegions(s)
+	slices.SortFunc(all, func(a, b cluster.RegionInfo) int { return cmp.Compare(figure(b), figure(a)) })
+	return fromRegions(all[:min(limit, len(all))]), nil
+}
+
+// hotStores are hot replicas by store. Their flow is per second.
+type hotStores map[uint64]hotStoreJSON
+
+type hotStoreJSON struct {
+	Bytes uint64        `json:"total_flow_bytes"`
+	Keys  uint64        `json:"total_flow_keys"`
+	Count int           `json:"regions_count"`
+	Peers []hotPeerJSON `json:"statistics"`
+}
+
+type hotPeerJSON struct {
+	StoreID  uint64 `json:"store_id"`
+	RegionID uint64 `json:"region_id"`
+	IsLeader bool   `json:"is_leader"`
+	Bytes    uint64 `json:"flow_bytes"`
+	Keys     uint64 `json:"flow_keys"`
+}
+
+func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region.Peer) {
+	for _, p := range peers {
+		s, peer := h[p.StoreID], hotPeerJSON{p.StoreID, r.Region.ID, p == r.Leader, rate.Bytes, rate.Keys}
+		h[p.StoreID] = hotStoreJSON{s.Bytes + rate.Bytes, s.Keys + rate.Keys, s.Count + 1, append(s.Peers, peer)}
+	}
+}
+
+// hotReads lists leaders also as peers, because only leaders report reads.
+func hotReads(s server.State, _ *http.Request) (any, error) {
+	leaders := hotStores{}
+	for _, hot := range s.Cluster.HotRegions() {
+		if r, _ := s.Cluster.RegionByID(hot.ID); hot.Read > 0 {
+			leaders.add(&r, r.Flow.Read, r.Leader)
+		}
+	}
+	return map[string]hotStores{"as_leader": leaders, "as_peer": leaders}, nil
+}
+
+func hotWrites(s server.State, _ *http.Request) (any, error) {
+	leaders, peers := hotStores{}, hotStores{}
+	for _, hot := range s.Cluster.HotRegions() {
+		if r, _ := s.Cluster.RegionByID(hot.ID); hot.Write > 0 {
+			leaders.add(&r, r.Flow.Written, r.Leader)
+			peers.add(&r, r.Flow.Written, r.Region.Peers...)
+		}
+	}
+	return map[string]hotStores{"as_leader": leaders, "as_peer": peers}, nil
+}

@@ -1,0 +1,143 @@
+// What PD calls schedulers: the goals of the balancer. Three always run, and two exist while a store has their leader policy.
+
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+var (
+	builtIn  = []string{"balance-hot-region-scheduler", "balance-leader-scheduler", "balance-region-scheduler"}
+	policies = map[string]cluster.LeaderPolicy{"evict-leader-scheduler": cluster.EvictLeaders, "grant-leader-scheduler": cluster.GrantLeaders}
+)
+
+// storesOf returns the stores that have the policy of a scheduler, or an error if there are none.
+func storesOf(s server.State, name string) (ids []uint64, err error) {
+	if slices.Contains(builtIn, name) {
+		return nil, invalid("%s can't be configured or removed: pause all schedulers instead", name)
+	}
+	policy, known := policies[name]
+	for _, info := range s.Cluster.Stores() {
+		if known && info.Store.Leaders == policy && info.Store.State != cluster.Tombstone {
+			ids = append(ids, info.Store.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, fmt.Errorf("scheduler %q: %w: %s/schedulers lists all", name, errNotFound, prefix)
+	}
+	return ids, nil
+}
+
+func schedulers(s server.State, r *http.Request) (any, error) {
+	switch status := r.URL.Query().Get("status"); {
+	case status == "paused" && s.Balancer.IsPaused(s.Now):
+		return builtIn, nil
+	case status != "":
+		return []string{}, nil
+	}
+	names := slices.Clone(builtIn)
+	for _, name := range slices.Sorted(maps.Keys(policies)) {
+		if _, err := storesOf(s, name); err == nil {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+func schedulerConfig(s server.State, r *http.Request) (any, error) {
+	ids, err := storesOf(s, r.PathValue("name"))
+	ranges := map[uint64][]map[string]string{}
+	for _, id := range ids {
+		ranges[id] = []map[string]string{{"start-key": "", "end-key": ""}} // a policy is for all keys
+	}
+	return map[string]any{"store-id-ranges": ranges}, err
+}
+
+type schedulerRequest struct {
+	Name     string `json:"name"`
+	Store    uint64 `json:"store_id"`
+	StartKey string `json:"start_key"` // escaped as in a query
+	EndKey   string `json:"end_key"`
+}
+
+func (a *api) addScheduler(r *http.Request) (any, error) {
+	req, err := decode[schedulerRequest](r)
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(r.PathValue("name"), req.Name)
+	switch policy, isPolicy := policies[name]; {
+	case isPolicy && req.Store == 0:
+		return nil, invalid("name one store in store_id")
+	case isPolicy:
+		return "the scheduler runs", a.server.SetLeaderPolicy(req.Store, policy)
+	case name == "scatter-range-scheduler", name == "scatter-range":
+		return a.scatterLeaders(&req)
+	}
+	return nil, invalid("scheduler %q can't be added or configured: use evict-leader-scheduler, grant-leader-scheduler or scatter-range-scheduler",
+		name)
+}
+
+func (a *api) scatterLeaders(req *schedulerRequest) (any, error) {
+	start, startErr := url.QueryUnescape(req.StartKey)
+	end, endErr := url.QueryUnescape(req.EndKey)
+	if err := cmp.Or(startErr, endErr); err != nil {
+		return nil, invalid("%v: escape keys as in the query of a URL", err)
+	}
+	started, err := a.server.ScatterLeaders(region.Range{Start: []byte(start), End: []byte(end)})
+	return describe(started), err
+}
+
+// removeScheduler ends a leader policy for the store in the path, or for all stores.
+func (a *api) removeScheduler(r *http.Request) (any, error) {
+	name := r.PathValue("name")
+	var ids []uint64
+	if err := a.server.Inspect(func(s server.State) (err error) { ids, err = storesOf(s, name); return err }); err != nil {
+		return nil, err
+	}
+	if r.PathValue("id") != "" {
+		id, err := pathID(r)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(ids, id) {
+			return nil, fmt.Errorf("store %d in %s: %w: use one of %v", id, name, errNotFound, ids)
+		}
+		ids = []uint64{id}
+	}
+	for _, id := range ids {
+		if err := a.server.SetLeaderPolicy(id, cluster.BalanceLeaders); err != nil {
+			return nil, err
+		}
+	}
+	return fmt.Sprintf("stores %v get their share of leaders again", ids), nil
+}
+
+type pauseRequest struct {
+	Seconds *uint32 `json:"delay"` // 0 ends a pause
+}
+
+func (a *api) pause(r *http.Request) (any, error) {
+	req, err := decode[pauseRequest](r)
+	if err != nil {
+		return nil, err
+	}
+	if r.PathValue("name") != "all" || req.Seconds == nil {
+		return nil, invalid("schedulers pause together: use the name all, and a delay in seconds")
+	}
+	_, err = a.server.Schedule(func(s server.State) ([]balance.Operator, error) {
+		s.Balancer.PauseUntil(s.Now + int64(*req.Seconds)*1000)
+		return nil, nil
+	})
+	return fmt.Sprintf("balancing continues in %d seconds", *req.Seconds), err
+}

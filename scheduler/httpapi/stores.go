@@ -1,0 +1,124 @@
+// Stores: their state, and the start and end of a drain.
+
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+type storeJSON struct {
+	Store  storeMetaJSON   `json:"store"`
+	Status storeStatusJSON `json:"status"`
+}
+
+type storeMetaJSON struct {
+	ID            uint64              `json:"id"`
+	Address       string              `json:"address"`
+	StatusAddress string              `json:"status_address"`
+	Version       string              `json:"version"`
+	Labels        []labelJSON         `json:"labels,omitempty"`
+	State         cluster.StoreState  `json:"state"`
+	StateName     balance.StoreStatus `json:"state_name"`
+}
+
+type labelJSON struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+type storeStatusJSON struct {
+	Capacity      string    `json:"capacity"`
+	Available     string    `json:"available"`
+	UsedSize      string    `json:"used_size"`
+	LeaderCount   int       `json:"leader_count"`
+	RegionCount   int       `json:"region_count"`
+	RegionMiB     int64     `json:"region_size"`
+	LastHeartbeat time.Time `json:"last_heartbeat_ts,omitzero"`
+}
+
+func fromStore(s server.State, info *cluster.StoreInfo) storeJSON {
+	meta := storeMetaJSON{
+		ID: info.Store.ID, Address: info.Store.Address, StatusAddress: info.Store.StatusAddress, Version: info.Store.Version,
+		State: info.Store.State, StateName: s.Balancer.StoreStatus(info, s.Now),
+	}
+	for _, l := range info.Store.Labels {
+		meta.Labels = append(meta.Labels, labelJSON(l))
+	}
+	status := storeStatusJSON{
+		Capacity: byteSize(info.Stats.Capacity), Available: byteSize(info.Stats.Available), UsedSize: byteSize(info.Stats.UsedSize),
+		LeaderCount: info.Load.Leaders, RegionCount: info.Load.Replicas, RegionMiB: info.Load.Bytes >> 20,
+	}
+	if info.LastMillis != 0 {
+		status.LastHeartbeat = time.UnixMilli(info.LastMillis).UTC()
+	}
+	return storeJSON{meta, status}
+}
+
+// byteSize returns a size such as 1.5GiB.
+func byteSize(bytes uint64) string {
+	size, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
+	for size >= 1024 {
+		size, units = size/1024, units[1:]
+	}
+	return fmt.Sprintf("%.4g%s", size, units[0])
+}
+
+// stores lists the stores whose state has one of the numbers in the query; by default all but tombstones.
+func stores(s server.State, r *http.Request) (any, error) {
+	states := r.URL.Query()["state"]
+	if len(states) == 0 {
+		states = []string{"0", "1"}
+	}
+	for _, state := range states {
+		if !slices.Contains([]string{"0", "1", "2"}, state) {
+			return nil, invalid("state %q: use 0 (up), 1 (offline) or 2 (tombstone)", state)
+		}
+	}
+	found := []storeJSON{}
+	for _, info := range s.Cluster.Stores() {
+		if slices.Contains(states, fmt.Sprintf("%d", info.Store.State)) {
+			found = append(found, fromStore(s, &info))
+		}
+	}
+	return map[string]any{"count": len(found), "stores": found}, nil
+}
+
+func storeByID(s server.State, r *http.Request) (any, error) {
+	id, err := pathID(r)
+	if err != nil {
+		return nil, err
+	}
+	info, err := s.Cluster.Store(id)
+	return fromStore(s, &info), err
+}
+
+func (a *api) drain(r *http.Request) (any, error) {
+	id, err := pathID(r)
+	if err != nil {
+		return nil, err
+	}
+	return "the store is offline: its replicas move to other stores", a.server.DrainStore(id)
+}
+
+func (a *api) setState(r *http.Request) (any, error) {
+	id, err := pathID(r)
+	if err != nil {
+		return nil, err
+	}
+	switch state := r.URL.Query().Get("state"); strings.ToLower(state) {
+	case "up":
+		return "the store is up", a.server.UndrainStore(id)
+	case "offline":
+		return a.drain(r)
+	default:
+		return nil, invalid("state %q: use Up or Offline", state)
+	}
+}

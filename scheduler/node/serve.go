@@ -1,0 +1,33 @@
+// One port for gRPC and HTTP, as in PD.
+
+package node
+
+import (
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/soheilhy/cmux"
+
+	"tinykv/kv/listener"
+	"tinykv/scheduler/httpapi"
+)
+
+// httpTimeout bounds the transfer of a request, the transfer of a response, and the time between requests.
+const httpTimeout = time.Minute
+
+// serve gives each connection to the gRPC server if it begins with HTTP/2, and to the HTTP server if it begins with HTTP/1. gRPC could also
+// run inside the HTTP server, but it is slower there.
+func (n *Node) serve(cfg *Config) {
+	port := cmux.New(cfg.TLS.Listener(cfg.Listener))
+	port.SetReadTimeout(listener.HandshakeTimeout)
+	forGRPC, forHTTP := port.Match(cmux.HTTP2()), port.Match(cmux.HTTP1Fast(http.MethodPatch))
+	n.http = &http.Server{
+		Handler: httpapi.New(n.server, cfg.TLS.Transport()), ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn),
+		ReadTimeout: httpTimeout, WriteTimeout: httpTimeout,
+	}
+	// All three end when the listener fails or is closed. The gRPC server knows which of the two has happened.
+	go func() { _ = port.Serve() }()
+	go func() { _ = n.http.Serve(forHTTP) }()
+	go func() { n.fail(n.server.Serve(forGRPC)) }()
+}

@@ -1,0 +1,100 @@
+// The options of the balancer by PD's names: as flags, and as settings that change while the scheduler runs.
+
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+)
+
+// minStoreDownTime is two heartbeats of a store. Otherwise the replicas of a store that serves would be replaced.
+const minStoreDownTime = 20 * time.Second
+
+var labelKey = regexp.MustCompile(`^[\w./-]+$`)
+
+// DefaultBalance returns PD's defaults.
+func DefaultBalance() balance.Options {
+	return balance.Options{Replicas: 3, DownAfter: 30 * time.Minute, MaxMergeMiB: 20, SplitMergeInterval: time.Hour}
+}
+
+// BalanceFlags returns flags that change o. Its present values are their defaults.
+func BalanceFlags(o *balance.Options) *pflag.FlagSet {
+	flags := pflag.NewFlagSet("balance", pflag.ContinueOnError)
+	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
+	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
+		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
+	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter, "how long a store may be silent before its replicas are replaced")
+	flags.Uint64Var(&o.MaxMergeMiB, "max-merge-region-size", o.MaxMergeMiB, "neighbours that both have fewer `MiB` merge; 0: none do")
+	flags.DurationVar(&o.SplitMergeInterval, "split-merge-interval", o.SplitMergeInterval, "how long after its split a region does not merge")
+	return flags
+}
+
+// CheckBalance returns an error for a value that no cluster should have. The error names the flag.
+func CheckBalance(o balance.Options) error {
+	switch {
+	case o.Replicas < 1 || o.Replicas%2 == 0:
+		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures", o.Replicas)
+	case o.DownAfter < minStoreDownTime:
+		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)
+	case o.SplitMergeInterval <= 0:
+		return fmt.Errorf("--split-merge-interval %v: use a time such as 1h", o.SplitMergeInterval)
+	case slices.ContainsFunc(o.LocationLabels, func(key string) bool { return !labelKey.MatchString(key) }):
+		return fmt.Errorf("--location-labels %q: use words between commas, such as zone,host", o.LocationLabels)
+	}
+	return nil
+}
+
+// Settings are values of BalanceFlags, by name. They are durable, and have priority over Options.Balance.
+type Settings map[string]string
+
+func (s Settings) apply(o balance.Options) (balance.Options, error) {
+	flags := BalanceFlags(&o)
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		if flags.Lookup(name) == nil {
+			return o, fmt.Errorf("there is no setting %q: use one that the configuration shows", name)
+		}
+		if flags.Set(name, s[name]) != nil {
+			return o, fmt.Errorf("%s %q: use a value of type %s", name, s[name], flags.Lookup(name).Value.Type())
+		}
+	}
+	return o, nil
+}
+
+// Configure changes all of the settings or none. Errors: ErrNotLeader, cluster.ErrInvalid.
+func (s *Server) Configure(changes Settings) error {
+	l, err := s.leading()
+	if err != nil {
+		return err
+	}
+	changed, err := changes.apply(DefaultBalance())
+	if err := cmp.Or(err, CheckBalance(changed)); err != nil {
+		return fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
+	}
+	l.metaMu.Lock()
+	defer l.metaMu.Unlock()
+	settings := Settings{}
+	maps.Copy(settings, l.settings)
+	maps.Copy(settings, changes)
+	options, err := settings.apply(s.opts.Balance)
+	if err != nil {
+		return err
+	}
+	if err := save(l, map[string]any{recordSettings: settings}); err != nil {
+		return err
+	}
+	l.settings = settings
+	l.log.Info("settings changed", "changes", changes)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.balancer.SetOptions(options)
+	return nil
+}
