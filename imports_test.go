@@ -83,7 +83,7 @@ var directions = map[string][]string{
 	"kv/shell":      {"kv/admin", "kv/region", "kv/client", "kv/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":       {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/play":       {"kv/admin", "kv/listener", "scheduler/balance", "scheduler/node", "scheduler/server"},
-	"kv/play/page":  {"kv/admin", "kv/play", "kv/region", "kv/shell", "scheduler/client"},
+	"kv/play/page":  {"kv/admin", "kv/play", "kv/region", "kv/shell", "scheduler/client", "scheduler/server"},
 	"kv":            {"kv/admin", "kv/client", "kv/engine/open", "kv/node", "kv/play", "kv/play/page", "kv/security", "kv/shell", "raft"},
 
 	"scheduler/tso":                 {},

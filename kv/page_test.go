@@ -41,6 +41,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 		b.Click(`.cell[aria-label$="follower"]`)
 		b.Click(`[data-key="t"]`) // transfer
 		b.Await(`document.querySelector(".cell[tabindex='0']").ariaLabel.endsWith("leader")`)
+		b.Screenshot(fmt.Sprint("width-", width))
 	}
 
 	open(1280, 3)
@@ -48,8 +49,17 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Press("ArrowRight")
 	b.Press("k")
 	b.Await(`state.stores[1].state === "killed"`)
+	b.Screenshot("killed")
 	b.Press("r")
 	b.Await(`state.stores[1].state === "alive"`)
+
+	b.Press("d")
+	b.Await(`state.stores[1].drain`)
+	b.Press("a") // the replicas move to the new store
+	b.Await(`document.getElementById("log").textContent.includes("the scheduler starts a change")`)
+	b.Screenshot("drain")
+	b.Press("u")
+	b.Await(`!state.stores[1].drain`)
 
 	assert.Empty(t, b.Errors())
 }

@@ -70,6 +70,16 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	return nil
 }
 
+// Operators returns the last operators that the scheduler has started, the oldest first.
+func (c *Cluster) Operators() []server.StartedOperator {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.server == nil {
+		return nil
+	}
+	return c.server.Operators()
+}
+
 // StopScheduler stops the scheduler. The stores go on.
 func (c *Cluster) StopScheduler() error {
 	c.mu.Lock()

@@ -22,9 +22,11 @@ package browser
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -152,6 +154,18 @@ func (b *Browser) Open(url string, width, height int) {
 	b.call("Page.navigate", values{"url": url}, &opened)
 	require.Empty(b.t, opened.ErrorText, url)
 	b.Await(`document.readyState === "complete"`)
+}
+
+// Screenshot saves a picture of the window in the test's artifact directory, if the test runs with -artifacts.
+func (b *Browser) Screenshot(name string) {
+	b.t.Helper()
+	if flag.Lookup("test.artifacts").Value.String() != "true" {
+		return
+	}
+	b.Await(`document.getAnimations().every((a) => a.playState !== "running" || a.effect.getTiming().iterations === Infinity)`)
+	var picture struct{ Data []byte }
+	b.call("Page.captureScreenshot", values{}, &picture)
+	require.NoError(b.t, os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), picture.Data, 0o644))
 }
 
 // Eval evaluates JavaScript in the page, awaits a promise, and decodes the value if result is not nil.

@@ -147,6 +147,15 @@ func (n *Node) fail(err error) {
 // ClusterID returns the id of the cluster, which is never 0.
 func (n *Node) ClusterID() uint64 { return n.server.ClusterID() }
 
+// Operators returns the last operators that this scheduler has started, the oldest first. It returns none unless this scheduler leads.
+func (n *Node) Operators() (started []server.StartedOperator) {
+	_ = n.server.Inspect(func(s server.State) error {
+		started = slices.Clone(s.History)
+		return nil
+	})
+	return started
+}
+
 // Err returns a channel with the first error after which the scheduler can't serve. The program should end then.
 func (n *Node) Err() <-chan error { return n.err }
 

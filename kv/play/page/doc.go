@@ -1,4 +1,4 @@
-// Package page shows a running cluster in a browser: its stores, its regions along the key space, and what changes. Each button
+// Package page shows a running cluster in a browser: its stores, its regions along the key space, what changes and why. Each button
 // runs a command of the shell, and shows it.
 //
 //	GET  /         the page: index.html, style.css, script.js, all embedded

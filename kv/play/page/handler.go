@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/play"
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/server"
 )
 
 //go:embed index.html style.css script.js
@@ -34,11 +35,13 @@ const (
 // Cluster is the part of play.Cluster that the page needs.
 type Cluster interface {
 	List(ctx context.Context) []play.Store
+	Operators() []server.StartedOperator
 }
 
 // Scheduler is the part of the scheduler's client that the page needs.
 type Scheduler interface {
 	API(ctx context.Context) (scheduler.API, error)
+	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
 	ScanRegions(ctx context.Context, keys region.Range, limit int) ([]scheduler.RegionInfo, error)
 }
 
@@ -87,8 +90,10 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 	var (
 		api     scheduler.API
 		regions []scheduler.RegionInfo
+		stores  []scheduler.StoreInfo
 		last    State
-		sent    []byte // last, as JSON
+		sent    []byte       // last, as JSON
+		shown   = time.Now() // operators that started until then are not shown again
 	)
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -100,12 +105,17 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 		if infos, err := cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions); err == nil {
 			regions = infos // otherwise those that were known before stay
 		}
+		if infos, err := cfg.Scheduler.Stores(ctx); err == nil {
+			stores = infos
+		}
 		cancel()
 		state := newState(api, cfg.Cluster.List(r.Context()), regions)
-		if encoded, _ := json.Marshal(state); !bytes.Equal(encoded, sent) {
-			m := message{State: state}
+		state.markDrained(stores)
+		m := message{State: state}
+		m.Events, shown = reasons(cfg.Cluster.Operators(), shown)
+		if encoded, _ := json.Marshal(state); !bytes.Equal(encoded, sent) || len(m.Events) > 0 {
 			if sent != nil {
-				m.Events = changes(last, state)
+				m.Events = append(m.Events, changes(last, state)...)
 			}
 			data, _ := json.Marshal(m)
 			if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil {

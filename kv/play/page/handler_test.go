@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/play"
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/server"
 )
 
 // testCluster is a cluster and its scheduler. Its fields can change while the page is served.
@@ -32,6 +33,10 @@ func (c *testCluster) List(context.Context) []play.Store {
 	defer c.mu.Unlock()
 	return c.stores
 }
+
+func (*testCluster) Operators() []server.StartedOperator { return nil }
+
+func (*testCluster) Stores(context.Context) ([]scheduler.StoreInfo, error) { return nil, nil }
 
 func (*testCluster) API(context.Context) (scheduler.API, error) { return scheduler.RawAPI, nil }
 

@@ -46,6 +46,7 @@ function list(parent, items, create, update) {
 
 const works = (store) => store.state === "alive" && !store.cut;
 const runs = (store) => ["alive", "paused", "does not answer"].includes(store.state);
+const drainState = (store) => state.regions.some((r) => r.peers.some((p) => p.store === store.id)) ? "draining" : "drained";
 const count = (n, what) => `${n} ${what}${n === 1 ? "" : "s"}`;
 
 function size(bytes) {
@@ -88,8 +89,8 @@ function draw() {
     const leads = regions.filter((r) => r.leader === s.id).length;
     head.classList.toggle("broken", !works(s));
     const [prefix, note] = head.lastChild.children;
-    prefix.hidden = !works(s);
-    setText(note, s.state !== "alive" ? s.state : s.cut ? "cut off" : String(leads));
+    prefix.hidden = !works(s) || s.drain;
+    setText(note, s.state !== "alive" ? s.state : s.cut ? "cut off" : s.drain ? drainState(s) : String(leads));
   });
   list($("regions"), regions, createRegion, updateRegion);
 }
@@ -162,7 +163,7 @@ function storeCommands(s) {
       : { key: "p", name: "Pause", line: `pause ${s.id}`, why: !runs(s) && "doesn't run" },
     s.cut ? { key: "h", name: "Heal", line: `heal ${s.id}` } : { key: "c", name: "Cut off", line: `cut ${s.id}`, why: alone },
     { key: "l", name: "Lead all", line: `leader ${s.id}`, why: alone || !works(s) && "unreachable" },
-    { key: "d", name: "Drain", line: `drain ${s.id}`, why: alone },
+    s.drain ? { key: "u", name: "Undrain", line: `undrain ${s.id}` } : { key: "d", name: "Drain", line: `drain ${s.id}`, why: alone },
     { key: "a", name: "Add a store", line: "add-store", why: alone && "a standalone store" },
   ];
 }
@@ -189,7 +190,7 @@ function drawCommands() {
   const groups = { store: s ? storeCommands(s) : [], region: s && r ? regionCommands(r, s) : [] };
   if (s) {
     setText($("store-title"), `Store ${s.id}`);
-    setText($("store-about"), s.state + (s.cut ? ", cut off from the others" : ""));
+    setText($("store-about"), s.state + (s.cut ? ", cut off from the others" : "") + (s.drain ? `, ${drainState(s)}` : ""));
   }
   if (r) {
     setText($("region-title"), `Region ${r.id}`);

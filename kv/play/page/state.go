@@ -5,12 +5,14 @@ package page
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"tinykv/kv/admin"
 	"tinykv/kv/play"
 	"tinykv/kv/region"
 	"tinykv/kv/shell"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/server"
 )
 
 // State is the state of a cluster.
@@ -24,6 +26,7 @@ type Store struct {
 	ID    uint64 `json:"id"`
 	State string `json:"state"` // of play.Store
 	Cut   bool   `json:"cut"`
+	Drain bool   `json:"drain"` // its replicas have to leave
 }
 
 // Region is a region. Its keys are in the form that the shell reads; "" is the start or the end of the key space.
@@ -86,6 +89,15 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 	return s
 }
 
+// markDrained adds what only the scheduler knows of the stores.
+func (s State) markDrained(stores []scheduler.StoreInfo) {
+	for i := range s.Stores {
+		s.Stores[i].Drain = slices.ContainsFunc(stores, func(info scheduler.StoreInfo) bool {
+			return info.Store.ID == s.Stores[i].ID && info.Store.State == scheduler.Offline
+		})
+	}
+}
+
 func keyText(key []byte) string {
 	if len(key) == 0 {
 		return ""
@@ -120,6 +132,19 @@ func middle(keys region.Range) []byte {
 		key = append(key, next)
 		bounded = bounded && next == keys.End[i]
 	}
+}
+
+// reasons says why the scheduler has started operators after a time. It also returns the time for the next call.
+func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
+	var lines eventLines
+	last := after
+	for _, started := range operators {
+		if started.At.After(after) {
+			lines.add("region", started.Operator.RegionID, fmt.Sprintf("the scheduler starts a change (%s)", started.Operator.Reason))
+			last = started.At
+		}
+	}
+	return lines.text(), last
 }
 
 // changes says in words what has happened between two states, one line for each kind of event.

@@ -2,13 +2,16 @@ package page
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"tinykv/kv/admin"
 	"tinykv/kv/play"
 	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/server"
 )
 
 // store returns a store that runs and leads regions in term 5.
@@ -126,4 +129,12 @@ func TestRegionsWithTheSameChangeShareALine(t *testing.T) {
 	before := newState(scheduler.RawAPI, []play.Store{store(1, 7, 8), store(2)}, regions)
 	after := newState(scheduler.RawAPI, []play.Store{store(1), store(2, 7, 8)}, regions)
 	assert.Equal(t, []string{"2 regions: leader moves from store 1 to store 2"}, changes(before, after))
+}
+
+func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
+	history := []server.StartedOperator{{Operator: balance.Operator{RegionID: 7, Reason: "balance leaders"}, At: time.Unix(2, 0)}}
+	lines, shown := reasons(history, time.Unix(1, 0))
+	assert.Equal(t, []string{"region 7: the scheduler starts a change (balance leaders)"}, lines)
+	lines, _ = reasons(history, shown)
+	assert.Empty(t, lines)
 }
