@@ -15,7 +15,7 @@ PURE = ^tinykv/(kv/(command|raftlog|raw|region|replica|sim|store)|scheduler/(bal
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim crash chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim crash failover chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
 
 help: ## list the verbs
 	@grep -hE '^[a-z%]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{sub(/%/, "1a", $$1); printf "  make %-10s %s\n", $$1, $$2}'
@@ -48,6 +48,9 @@ sim: ## simulate clusters that crash, split and move, and check every step (SEED
 
 crash: ## kill -9 a server hundreds of times while it is written to (KILLS=300)
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
+
+failover: ## kill -9 the leader of three schedulers under load, then measure timestamps per second (KILLS=50)
+	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./scheduler -kills $(or $(KILLS),50)
 
 chaos: ## kill, stop and cut off stores while regions split, merge and move, and check what clients saw (ROUNDS=200)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -31,6 +32,8 @@ const (
 	asProgram = "SCHEDULER_TEST_AS_PROGRAM"
 	anyPort   = "http://127.0.0.1:0"
 )
+
+var kills = flag.Int("kills", 0, "kill the leader so many times, and check how soon the next one serves")
 
 func init() {
 	if os.Getenv(asProgram) != "" {
@@ -58,9 +61,9 @@ func (p *process) text() string {
 	return p.log.String()
 }
 
-func launch(t *testing.T, args ...string) *process {
+func launch(t testing.TB, args ...string) *process {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+*kills)*time.Minute)
 	t.Cleanup(cancel)
 	p := &process{Cmd: exec.CommandContext(ctx, os.Args[0], args...)}
 	p.Env = append(os.Environ(), asProgram+"=1")
@@ -70,7 +73,7 @@ func launch(t *testing.T, args ...string) *process {
 }
 
 // awaitAddress waits until the scheduler serves, and returns its address.
-func (p *process) awaitAddress(t *testing.T) string {
+func (p *process) awaitAddress(t testing.TB) string {
 	t.Helper()
 	serves := regexp.MustCompile(`scheduler serves" addr=(\S+)`)
 	require.Eventually(t, func() bool { return serves.MatchString(p.text()) }, 30*time.Second, 5*time.Millisecond)
@@ -203,16 +206,44 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 			}
 		})
 	}
-	for range 2 {
+	var outages []time.Duration
+	for range max(2, *kills) {
 		killed := g.killLeader(t, pd)
 		began := time.Now()
 		require.NoError(t, allocate())
-		t.Logf("the next leader served after %v", time.Since(began).Round(time.Millisecond))
+		outages = append(outages, time.Since(began).Round(time.Millisecond))
 		g.processes[killed] = launch(t, g.args[killed]...)
 		g.processes[killed].awaitAddress(t)
 	}
 	close(done)
 	require.NoError(t, callers.Wait())
+	slices.Sort(outages)
+	median, longest := outages[len(outages)/2], slices.Max(outages)
+	t.Logf("%d kills, %d ids and timestamps: the next leader served after %v in the median, and %v at most", len(outages), len(ids), median, longest)
+	if *kills > 0 {
+		assert.Less(t, median, 5*time.Second)
+		assert.Less(t, longest, 10*time.Second)
+	}
+}
+
+// BenchmarkTimestampsOfAProcess has 256 callers for each processor, which share one client.
+func BenchmarkTimestampsOfAProcess(b *testing.B) {
+	p := launch(b, "--data-dir", b.TempDir(), "--listen-client-urls", anyPort)
+	defer func() { _, _ = p.Process.Kill(), p.Wait() }()
+	pd, err := client.New(client.Options{Addrs: []string{p.awaitAddress(b)}})
+	require.NoError(b, err)
+	defer pd.Close()
+	b.SetParallelism(256)
+	b.ResetTimer()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			if _, err := pd.Timestamp(context.Background()); err != nil {
+				b.Error(err)
+				return
+			}
+		}
+	})
+	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "timestamps/s")
 }
 
 func TestLostDirectoryIsRecovered(t *testing.T) {

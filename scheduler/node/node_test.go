@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 
 	"tinykv/kv/region"
 	"tinykv/kv/security"
+	"tinykv/proto/pdpb"
 	"tinykv/scheduler/client"
 )
 
@@ -191,6 +193,21 @@ func TestAnotherSchedulerTakesOver(t *testing.T) {
 	next, err := pd.Members(step(t))
 	require.NoError(t, err)
 	assert.NotEqual(t, members.Leader.URLs, next.Leader.URLs)
+}
+
+func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
+	nodes := startAll(t, group(t))
+	leads := func(n *Node) bool {
+		_, err := n.server.AllocID(step(t), &pdpb.AllocIDRequest{Header: &pdpb.RequestHeader{ClusterId: n.ClusterID()}})
+		return err == nil
+	}
+	leader := -1
+	require.Eventually(t, func() bool { leader = slices.IndexFunc(nodes, leads); return leader >= 0 }, stepLimit, 50*time.Millisecond)
+	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
+	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
+	_, err := nodes[leader].server.GetMembers(step(t), nil)
+	assert.ErrorContains(t, err, "check that a majority of its members runs")
+	assert.Eventually(t, func() bool { return !leads(nodes[leader]) }, stepLimit, 50*time.Millisecond)
 }
 
 func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
