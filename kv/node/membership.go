@@ -106,7 +106,22 @@ func (m *membership) join(ctx context.Context) (created bool, err error) {
 			return false, err
 		}
 	}
+	if err := m.checkUnique(ctx); err != nil {
+		return false, err
+	}
 	return m.register(ctx)
+}
+
+// checkUnique returns an error if another process runs as this store. The scheduler can't tell that from a store that has moved.
+func (m *membership) checkUnique(ctx context.Context) error {
+	self := m.store()
+	if old, err := m.scheduler.Store(ctx, self.ID); err != nil || old.Store.StatusAddress == self.StatusAddress {
+		return nil // the store is new, or at its old address
+	}
+	if other := m.storeStatus(ctx, self.ID); other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
+		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir", self.ID, other.Store)
+	}
+	return nil
 }
 
 // awaitScheduler waits until the scheduler answers, and returns the id of its cluster. It is an error if the store belongs to

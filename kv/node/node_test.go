@@ -194,6 +194,17 @@ func TestStoresOfOtherClustersAreRefused(t *testing.T) {
 	assert.NoDirExists(t, cfg.DataDir)
 }
 
+func TestCopyOfARunningStoreIsRefused(t *testing.T) {
+	n := startCluster(t, 1)[0]
+	require.NoError(t, n.Close(step(t)))
+	copied := n.cfg
+	copied.DataDir = t.TempDir()
+	require.NoError(t, os.CopyFS(copied.DataDir, os.DirFS(n.cfg.DataDir)))
+	n = start(t, n.cfg)
+	_, err := Start(step(t), copied)
+	assert.ErrorContains(t, err, "store 1 already runs at "+n.Addr())
+}
+
 func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{startScheduler(t)}

@@ -5,6 +5,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -65,6 +66,9 @@ func (s *Server) RegionHeartbeat(
 }
 
 func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses) error {
+	if err := l.checkSender(req.GetLeader().GetStoreId()); err != nil {
+		return err
+	}
 	info := cluster.RegionInfo{
 		Region: regionpb.ToRegion(req.GetRegion()), Leader: regionpb.ToPeer(req.GetLeader()), Term: req.GetTerm(),
 		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Flow: toFlow(req),
@@ -94,6 +98,17 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 	}
 	l.sendOrder(info.Region.ID)
 	return nil
+}
+
+// checkSender returns an error unless the store that leads a region is a member of the cluster.
+func (l *leader) checkSender(storeID uint64) error {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	info, err := l.cluster.Store(storeID)
+	if info.Store.State == cluster.Tombstone {
+		return fmt.Errorf("store %d: %w", storeID, cluster.ErrTombstone)
+	}
+	return err
 }
 
 // toFlow returns the flow in a heartbeat. Without an interval it is not measured.

@@ -4,6 +4,8 @@ package server
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"tinykv/kv/region/regionpb"
 	"tinykv/proto/metapb"
@@ -83,7 +85,12 @@ func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb
 		return nil, err
 	}
 	store, first := toStore(req.GetStore()), regionpb.ToRegion(req.GetRegion())
-	h, err := s.reply(l.updateMeta(func() (cluster.Change, error) { return l.cluster.Bootstrap(store, first) }))
+	h, err := s.reply(l.updateMeta(func() (cluster.Change, error) {
+		if err := l.checkLabels(store); err != nil {
+			return cluster.Change{}, err
+		}
+		return l.cluster.Bootstrap(store, first)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +115,9 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 		case cluster.Offline:
 			return l.cluster.DrainStore(store.ID)
 		default:
+			if err := l.checkLabels(store); err != nil {
+				return cluster.Change{}, err
+			}
 			return l.cluster.PutStore(store)
 		}
 	}))
@@ -115,6 +125,19 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 		return nil, err
 	}
 	return &pdpb.PutStoreResponse{Header: h}, nil
+}
+
+// checkLabels refuses a label that is not one of the location labels, if there are any. With a misspelt key, the store would seem to be in a
+// zone of its own. A store may keep the labels that it has. The caller holds mu.
+func (l *leader) checkLabels(s cluster.Store) error {
+	keys := l.balancer.Options().LocationLabels
+	old, _ := l.cluster.Store(s.ID) // without labels if the store is new
+	for _, label := range s.Labels {
+		if len(keys) > 0 && !slices.Contains(keys, label.Key) && !slices.Contains(old.Store.Labels, label) {
+			return fmt.Errorf("%w: label %q is not one of the scheduler's location labels %v: correct --labels", cluster.ErrInvalid, label.Key, keys)
+		}
+	}
+	return nil
 }
 
 // updateMeta decides about a change, makes it durable and commits it. Changes exclude each other.

@@ -1,0 +1,69 @@
+// Stores with unknown labels, and heartbeats that no store of the cluster has sent.
+
+package server_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/proto/metapb"
+	"tinykv/proto/pdpb"
+	"tinykv/scheduler/server"
+)
+
+// putStore returns the error in the response.
+func putStore(t *testing.T, r *running, store *metapb.Store) *pdpb.Error {
+	t.Helper()
+	res, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: store})
+	require.NoError(t, err)
+	return res.GetHeader().GetError()
+}
+
+func labelled(key string) *metapb.Store {
+	return &metapb.Store{Id: 7, Address: "kv:7", Labels: []*metapb.StoreLabel{{Key: key, Value: "a"}}}
+}
+
+func TestStoreWithAnUnknownLabelIsRefused(t *testing.T) {
+	r := run(t, newMember())
+	require.NoError(t, r.server.Configure(server.Settings{"location-labels": "zone"}))
+	first, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{Header: header(), Store: labelled("zome")})
+	require.NoError(t, err)
+	assert.Contains(t, first.GetHeader().GetError().GetMessage(), "correct --labels")
+	bootstrap(t, r)
+	assert.Contains(t, putStore(t, r, labelled("zome")).GetMessage(), "correct --labels")
+	assert.Nil(t, putStore(t, r, labelled("zone")))
+}
+
+func TestStoreRestartsWithItsLabelsAfterTheLocationLabelsChange(t *testing.T) {
+	r := run(t, newMember())
+	bootstrap(t, r)
+	require.Nil(t, putStore(t, r, labelled("rack")))
+	require.NoError(t, r.server.Configure(server.Settings{"location-labels": "zone"}))
+	assert.Nil(t, putStore(t, r, labelled("rack")))
+}
+
+func TestHeartbeatFromOutsideTheClusterChangesNothing(t *testing.T) {
+	r := run(t, newMember())
+	bootstrap(t, r)
+	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, Address: "kv:7"}))
+	require.Nil(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	stream, err := r.RegionHeartbeat(ctx)
+	require.NoError(t, err)
+	for store, want := range map[uint64]pdpb.ErrorType{7: pdpb.ErrorType_STORE_TOMBSTONE, 8: pdpb.ErrorType_UNKNOWN} {
+		leader := &metapb.Peer{Id: 9, StoreId: store}
+		forged := &metapb.Region{Id: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 9, Version: 9}, Peers: []*metapb.Peer{leader}}
+		require.NoError(t, stream.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: forged, Leader: leader, Term: 9}))
+		res, err := stream.Recv()
+		require.NoError(t, err)
+		assert.Equal(t, want, res.GetHeader().GetError().GetType())
+	}
+	got, err := r.GetRegionByID(ctx, &pdpb.GetRegionByIDRequest{Header: header(), RegionId: 2})
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, got.GetRegion().GetRegionEpoch().GetVersion())
+}
