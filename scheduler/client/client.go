@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// DefaultTimeout limits a call whose context has no deadline.
+	// DefaultTimeout limits a call whose context has no deadline. For Timestamp it begins when the first attempt has failed.
 	DefaultTimeout = 10 * time.Second
 	// attemptTimeout limits one attempt, so that a scheduler that hangs doesn't use up the deadline.
 	attemptTimeout = 3 * time.Second

@@ -23,15 +23,18 @@ const (
 
 // Timestamp returns a timestamp that is greater than all timestamps received before this call.
 func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
+	// The first attempt has no context of its own, which would cost several times as much as the timestamp. attemptTimeout bounds each batch.
+	ts, err := c.timestamps.get(ctx)
+	if err == nil {
+		return ts, nil
+	}
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	pause := minBackoff
-	for {
-		ts, err := c.timestamps.get(ctx)
-		if err == nil {
-			return ts, nil
-		}
+	for pause := minBackoff; err != nil; pause = min(2*pause, maxBackoff) {
 		const what = "get a timestamp"
+		if c.ctx.Err() != nil {
+			return Timestamp{}, wrap(what, ErrClosed)
+		}
 		if ctx.Err() != nil {
 			return Timestamp{}, c.timeoutError(what, ctx, err)
 		}
@@ -41,8 +44,9 @@ func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
 		if !sleep(ctx, pause) {
 			return Timestamp{}, c.timeoutError(what, ctx, err)
 		}
-		pause = min(2*pause, maxBackoff)
+		ts, err = c.timestamps.get(ctx)
 	}
+	return ts, nil
 }
 
 // batcher collects requests. One goroutine owns the stream: while it waits for a response, callers queue, and all of them
@@ -79,12 +83,16 @@ func (b *batcher) get(ctx context.Context) (Timestamp, error) {
 	case b.requests <- timestampRequest{ctx, got}:
 	case <-ctx.Done():
 		return Timestamp{}, ctx.Err()
+	case <-b.client.ctx.Done():
+		return Timestamp{}, ErrClosed
 	}
 	select {
 	case a := <-got:
 		return a.ts, a.err
 	case <-ctx.Done():
 		return Timestamp{}, ctx.Err()
+	case <-b.client.ctx.Done():
+		return Timestamp{}, ErrClosed
 	}
 }
 
