@@ -504,8 +504,8 @@ var injectedBugs = []injectedBug{
 		anomalies: []string{"stale read", "unrepeatable read"}}}, []string{"isolation"}},
 
 	{"each read of a transaction has its own snapshot", transactionBugs, faultyStore{client: &faultyClient{
-		read:      func(r *txn.Read) { r.TS = txn.Latest },
-		anomalies: []string{"fractured read", "read skew", "unrepeatable read"}}}, []string{"isolation"}},
+		read:      func(r *txn.Read) { r.TS = txn.Latest }, // it also passes the lock of a primary, and so can miss an update
+		anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}}}, []string{"isolation"}},
 
 	{"transactions read locked values", transactionBugs, faultyStore{client: &faultyClient{pairs: readLocked,
 		anomalies: []string{"aborted read", "fractured read", "circular information flow", "read skew"}}}, []string{"isolation"}},

@@ -77,3 +77,14 @@ func TestCommitWaitsOnlyForOlderTransactions(t *testing.T) {
 	c.unanswered = true
 	assert.NoError(t, c.checkWait(1, younger), "a copy of the prewrite may still commit the transaction")
 }
+
+func (c *lockedCluster) LockKeys(context.Context, txn.LockRequest) ([]txn.LockedKey, error) {
+	return []txn.LockedKey{{Found: true, Value: make([]byte, MaxBytes/2)}}, nil
+}
+
+func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {
+	core, err := Begin(t.Context(), &lockedCluster{})
+	require.NoError(t, err)
+	require.NoError(t, core.LockKeys(t.Context(), []byte("a")))
+	assert.ErrorIs(t, core.LockKeys(t.Context(), []byte("b")), ErrTooLarge)
+}

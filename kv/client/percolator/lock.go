@@ -25,7 +25,7 @@ const (
 // transaction sees the newest value of the key, and no other transaction can change it.
 //
 // After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx has ended first; those of the cluster,
-// like a deadlock.
+// like a deadlock; ErrTooLarge, because the transaction keeps the values.
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -59,7 +59,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 			t.bytes += len(c.Key) + len(c.Value)
 		}
 	}
-	return nil
+	t.failed = checkSize(t.bytes)
+	return t.failed
 }
 
 // lockKeys repeats a request until it succeeds, with a new timestamp each time: a key may have got a newer version.

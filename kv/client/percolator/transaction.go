@@ -96,14 +96,21 @@ func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
 }
 
+func checkSize(size int) error {
+	if size > MaxBytes {
+		return fmt.Errorf("%w: more than %d MiB: divide it", ErrTooLarge, MaxBytes>>20)
+	}
+	return nil
+}
+
 func (t *Transaction) change(c Change) error {
 	if t.failed != nil {
 		return t.failed
 	}
 	before := t.changes[string(c.Key)]
 	size := t.bytes + len(c.Key) + len(c.Value) - len(before.Key) - len(before.Value)
-	if size > MaxBytes {
-		return fmt.Errorf("%w: more than %d MiB: divide it", ErrTooLarge, MaxBytes>>20)
+	if err := checkSize(size); err != nil {
+		return err
 	}
 	c.locked = before.locked
 	t.changes[string(c.Key)], t.bytes = c, size
