@@ -27,5 +27,5 @@
 //
 // Pipelined transactions, the isolation level RCCheckTS, and sampling scans. Only leaders serve stale reads.
 //
-// Encryption and authentication.
+// Users and permissions. With TLS (package security), every client with a valid certificate may do everything.
 package server
