@@ -97,8 +97,8 @@ var directions = map[string][]string{
 	"scheduler":                     {"scheduler/...", "kv/listener", "kv/security"},
 
 	"labs/...":           {"labs/..."},
-	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."},                         // what graded tests share
-	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/...", "scheduler/client"}, // programs that labs builds
+	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
+	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/study/request": {},
 	"labs/tests/explain": {},
 }

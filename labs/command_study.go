@@ -35,7 +35,7 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 			if err := r.Check(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			program, err := buildProgram(cmd, "./labs/study/virtual", "study")
+			program, err := buildStudy(cmd, &r)
 			if err != nil {
 				return err
 			}
@@ -52,12 +52,25 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 	flags.DurationVar(&r.Network, "network", 0, "time of a round trip: 200us in a rack, 1ms between zones, 10ms between cities")
 	flags.DurationVar(&r.Disk, "disk", 0, "time of a sync: 100us on a local SSD, 1ms in a cloud, 10ms on a hard disk")
 	flags.IntVar(&r.Clients, "clients", 0, "number of concurrent clients, except in experiments about faults and idle regions")
+	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, and report their processor time")
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
 	flags.StringVar(&r.SVG, "svg", "", "also write a chart to this `file`")
 	flags.StringVar(&r.HTML, "html", "", "also draw the messages of one operation, as a page in this `file`")
 	flags.BoolVar(&r.Off, "off", false, "draw the operation without the optimization")
 	return command
+}
+
+// buildStudy builds the program that serves a request, and returns its path. For real processes it also builds r.Server.
+func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
+	if !r.Real {
+		return buildProgram(cmd, "./labs/study/virtual", "study")
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "The first build takes a few minutes. Then each comparison takes about 15 seconds.")
+	if r.Server, err = buildProgram(cmd, "./kv", "kv"); err != nil {
+		return "", err
+	}
+	return buildProgram(cmd, "./labs/study/real", "study-real")
 }
 
 // buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not completed come from the reference.

@@ -48,6 +48,7 @@ type Config struct {
 	TickInterval time.Duration     // of Raft: a heartbeat each, an election after 10 to 19 without one; 0: 100 ms
 	ReadMode     raft.ReadMode     // how the leader makes sure that it still leads before it answers a read
 	LogEntries   uint64            // that a region's log may have before it is compacted; 0: 65536
+	Without      []string          // optimizations that are turned off: see Optimizations
 	Faults       bool              // let the status page cut the connections to other stores
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or as many
@@ -97,6 +98,9 @@ func (c *Config) standalone() bool { return len(c.Schedulers) == 0 }
 func (c *Config) check() error {
 	if c.DataDir == "" {
 		return errors.New("no data directory: set --data-dir")
+	}
+	if _, err := c.tuning(); err != nil {
+		return err
 	}
 	if err := open.Check(c.Engine); err != nil {
 		return fmt.Errorf("--engine %s: %w", c.Engine, err)

@@ -24,7 +24,6 @@ import (
 	"tinykv/kv/snapshot"
 	"tinykv/kv/store"
 	"tinykv/kv/transport"
-	"tinykv/raft"
 )
 
 // ReplaceAdvice says what to do about a store that has lost data. It must not start again under its id, empty or with an old
@@ -78,16 +77,17 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 		return nil, err
 	}
 	s := &replicatedStore{membership: n.membership, faults: n.cfg.Faults}
+	tuning, _ := n.cfg.tuning() // check has accepted it
 	metrics := raftstore.NewMetrics()
 	s.RaftStore, err = raftstore.Open(raftstore.Options{
 		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: data, Snapshots: snapshots,
-		TickInterval: n.cfg.TickInterval, Raft: raft.Config{ReadMode: n.cfg.ReadMode},
-		Limits: replica.Limits{CompactEntries: n.cfg.LogEntries}, HibernateTicks: hibernateTicks,
+		TickInterval: n.cfg.TickInterval, Raft: tuning.raft, OneEventPerTurn: tuning.oneEventPerTurn,
+		Limits: replica.Limits{CompactEntries: n.cfg.LogEntries}, HibernateTicks: tuning.hibernateTicks,
 		Logger: n.cfg.Logger, Metrics: metrics,
 		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
-				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger,
+				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
 				Network: transport.GRPC(n.cfg.TLS.DialOptions()...),
 			}, diskSpaceGuard{r, func() (uint64, uint64) { return diskSpace(n.dir.Snapshots()) }})
 			return s.transport

@@ -144,3 +144,12 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 		assert.Equal(c, 50*2*2, sent.heartbeats-before, "every second tick, each follower gets a heartbeat and answers it")
 	})
 }
+
+func TestPutsShareNoSyncWithOneEventPerTurn(t *testing.T) {
+	options := func(o *Options) { o.Log, o.OneEventPerTurn = slowLog{o.Log, rand.New(rand.NewPCG(o.StoreID, 8))}, true }
+	runCluster(t, options, func(c *cluster) {
+		leader := c.leader(1, 2, 3)
+		putAll(leader, 16, 4)
+		assert.GreaterOrEqual(c, leader.log.Stats().Syncs, 16*4)
+	})
+}

@@ -34,6 +34,7 @@ type loop struct {
 	core    core
 	callers map[uint64]*caller // by request, until the core answers it
 	events  []queued
+	pending []queued // the end of events, which the core has not seen yet
 	ended   bool
 	copied  time.Duration // when the counters were copied
 }
@@ -48,7 +49,10 @@ func (l *loop) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for !l.ended {
-		l.events = l.queue.take(l.events)
+		if len(l.pending) == 0 {
+			l.events = l.queue.take(l.events)
+			l.pending = l.events
+		}
 		l.handleEvents()
 		hadEffects := l.turn()
 		l.copyStats()
@@ -74,13 +78,18 @@ func (l *loop) copyStats() {
 }
 
 func (l *loop) handleEvents() {
-	if len(l.events) == 0 {
+	events := l.pending
+	if len(events) == 0 {
 		return
 	}
+	if l.opts.OneEventPerTurn {
+		events = events[:1]
+	}
+	l.pending = l.pending[len(events):]
 	now := l.now()
-	l.metrics.taken.Observe(float64(len(l.events)))
-	for i := range l.events {
-		e := &l.events[i]
+	l.metrics.taken.Observe(float64(len(events)))
+	for i := range events {
+		e := &events[i]
 		if e.failure != nil {
 			l.core.Fail(e.failure)
 			continue
@@ -211,7 +220,7 @@ func (l *loop) snapshotFor(answers []replica.Answer) (*sharedSnapshot, error) {
 
 // refuseRest answers the requests that came after the last turn.
 func (l *loop) refuseRest() {
-	for _, e := range l.queue.close() {
+	for _, e := range slices.Concat(l.pending, l.queue.close()) {
 		if e.caller != nil {
 			e.caller.answer(func() answer { return answer{err: stoppedError(e.event)} })
 		}

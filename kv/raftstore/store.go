@@ -44,6 +44,8 @@ type Options struct {
 	Limits       replica.Limits
 	// HibernateTicks is after how many ticks without a request a region hibernates; 0: never. See store.Config.
 	HibernateTicks int
+	// OneEventPerTurn turns batching off, so that its benefit can be measured.
+	OneEventPerTurn bool
 
 	RequestBytes int // limit of the queued requests; 0: 64 MiB
 	MessageBytes int // limit of the queued messages from other stores; 0: 64 MiB

@@ -14,6 +14,9 @@ type Request struct {
 	Names []string // none: all
 	Setting
 
+	Real   bool   // processes instead of virtual time
+	Server string // for Real: the path of the program kv
+
 	JSON, CSV bool   // instead of tables
 	SVG       string // a file for the chart
 	HTML      string // a file for the drawing of one operation
@@ -47,6 +50,8 @@ func (r *Request) Check(given func(flag string) bool) error {
 		return errors.New("--html draws an operation of one experiment: name it, as in labs study parallel-append --html put.html")
 	case r.Off && r.HTML == "":
 		return errors.New("--off is about the drawing: set --html too")
+	case r.Real && (given("network") || given("disk") || r.HTML != ""):
+		return errors.New("--network, --disk and --html need virtual time: use them without --real")
 	case r.JSON && r.CSV:
 		return errors.New("use either --json or --csv")
 	}

@@ -1,0 +1,48 @@
+// Optimizations that a store can run without, so that their benefit can be measured: see doc/optimizations.
+
+package node
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tinykv/raft"
+)
+
+// tuning has the options that Config.Without changes.
+type tuning struct {
+	raft            raft.Config
+	hibernateTicks  int
+	oneEventPerTurn bool
+	frameBytes      int
+}
+
+// switches turn optimizations off.
+var switches = map[string]func(*tuning){
+	"batching":             func(t *tuning) { t.oneEventPerTurn = true },
+	"coalesced-appends":    func(t *tuning) { t.raft.EagerAppend = true },
+	"pipelining":           func(t *tuning) { t.raft.MaxInflightMessages = 1 },
+	"parallel-append":      func(t *tuning) { t.raft.SequentialAppend = true },
+	"lazy-commit":          func(t *tuning) { t.raft.EagerCommit = true },
+	"batched-apply":        func(t *tuning) { t.raft.MaxApplyBytes = 1 },
+	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },
+	"coalesced-heartbeats": func(t *tuning) { t.frameBytes = 1 }, // a frame always has at least one message
+}
+
+// Optimizations returns the names that Config.Without accepts, as a list for people.
+func Optimizations() string { return strings.Join(slices.Sorted(maps.Keys(switches)), ", ") }
+
+// tuning returns the options of a store of a cluster, or an error about an unknown name.
+func (c *Config) tuning() (tuning, error) {
+	t := tuning{raft: raft.Config{ReadMode: c.ReadMode}, hibernateTicks: hibernateTicks}
+	for _, name := range c.Without {
+		turnOff, known := switches[name]
+		if !known {
+			return t, fmt.Errorf("--without %s: use some of %s", name, Optimizations())
+		}
+		turnOff(&t)
+	}
+	return t, nil
+}

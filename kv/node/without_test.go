@@ -1,0 +1,12 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestUnknownOptimizationIsRefused(t *testing.T) {
+	c := Config{DataDir: "data", Without: []string{"pipeline"}}
+	assert.ErrorContains(t, c.check(), "--without pipeline: use some of batched-apply, ")
+}

@@ -1,0 +1,229 @@
+// A workload on a cluster of processes.
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tinykv/kv/client"
+	"tinykv/kv/mvcc/memcomparable"
+	"tinykv/kv/play"
+	"tinykv/kv/sim"
+	"tinykv/labs/study"
+	"tinykv/raft"
+)
+
+const (
+	storeCPU   study.Metric = "CPU µs/op"         // of all stores
+	busiestCPU study.Metric = "busiest CPU µs/op" // of the store that uses most
+
+	warmUp      = time.Second
+	idleWarmUp  = 6 * time.Second // until idle regions hibernate
+	measureTime = 3 * time.Second
+	timeLimit   = 3 * time.Minute // of one side, with the start of the cluster
+)
+
+// serveFlags returns the flags of kv serve for a workload.
+func serveFlags(w *sim.Workload) (flags []string) {
+	for flag, needed := range map[string]bool{
+		"--reads=index":                  w.Raft.ReadMode == raft.ReadQuorum,
+		"--without=batching":             w.OneEventPerTurn,
+		"--without=coalesced-appends":    w.Raft.EagerAppend,
+		"--without=pipelining":           w.Raft.MaxInflightMessages == 1,
+		"--without=parallel-append":      w.Raft.SequentialAppend,
+		"--without=lazy-commit":          w.Raft.EagerCommit,
+		"--without=batched-apply":        w.Raft.MaxApplyBytes == 1,
+		"--without=hibernation":          w.HibernateTicks == 0,
+		"--without=coalesced-heartbeats": w.OneMessagePerFrame,
+	} {
+		if needed {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
+
+// measureCluster starts three stores, and measures a workload on them.
+func measureCluster(ctx context.Context, server, dir string, w *sim.Workload) (figures, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeLimit)
+	defer cancel()
+	cluster, err := play.Start(ctx, play.Config{Dir: dir, Stores: 3, Program: play.Program{Command: []string{server}},
+		TickInterval: 100 * time.Millisecond, Flags: serveFlags(w)})
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.Close()
+	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: true})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	l := &load{Workload: w, client: c}
+	if err := l.prepare(ctx); err != nil {
+		return nil, err
+	}
+	return l.measure(ctx)
+}
+
+// load is the clients of a workload.
+type load struct {
+	*sim.Workload
+	client *client.Client
+}
+
+// key returns a key in the i-th region. Raw keys and encoded keys of transactions sort into the same regions, because the first eight bytes
+// decide.
+func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
+
+var value = []byte(strings.Repeat("v", 50))
+
+// prepare splits the regions, writes the keys that clients read, and warms the cluster up.
+func (l *load) prepare(ctx context.Context) (err error) {
+	var boundaries [][]byte
+	for i := 1; i < l.Regions; i++ {
+		boundaries = append(boundaries, memcomparable.Encode(fmt.Appendf(nil, "%02d", i)))
+	}
+	for percent := 0; len(boundaries) > 0 && percent < 100; {
+		if _, percent, err = l.client.Scheduler().SplitRegions(ctx, boundaries); err != nil {
+			return fmt.Errorf("split the regions: %w", err)
+		}
+	}
+	for i := range l.Regions {
+		if err := l.client.Raw().Put(ctx, key(i, 0), value); err != nil {
+			return err
+		}
+	}
+	length := warmUp
+	if l.isIdle() {
+		length = idleWarmUp
+	}
+	_, err = l.run(ctx, length)
+	return err
+}
+
+// isIdle reports whether clients pause between operations. In other workloads they call as fast as they can.
+func (l *load) isIdle() bool { return l.Duration > 0 }
+
+func (l *load) measure(ctx context.Context) (figures, error) {
+	before, err := l.counters(ctx)
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	latencies, err := l.run(ctx, measureTime)
+	if err != nil {
+		return nil, err
+	}
+	result := study.Timings(latencies, time.Since(began))
+	after, err := l.counters(ctx)
+	for store := range after {
+		for metric, total := range after[store] {
+			perOp := (total - before[store][metric]) / float64(len(latencies))
+			if result[metric] += perOp; metric == storeCPU {
+				result[busiestCPU] = max(result[busiestCPU], perOp)
+			}
+		}
+	}
+	return result, err
+}
+
+// run runs the clients for a time, and returns the latencies in ascending order. Each client finishes at least one operation.
+func (l *load) run(ctx context.Context, length time.Duration) ([]time.Duration, error) {
+	clients, ctx := errgroup.WithContext(ctx)
+	latencies, end := make([][]time.Duration, l.Clients), time.Now().Add(length)
+	for i := range latencies {
+		clients.Go(func() error {
+			for len(latencies[i]) == 0 || time.Now().Before(end) {
+				began := time.Now()
+				if err := l.operate(ctx, i); err != nil {
+					return err
+				}
+				if latencies[i] = append(latencies[i], time.Since(began)); l.isIdle() {
+					time.Sleep(time.Until(began.Add(l.Think / 2)))
+				}
+			}
+			return nil
+		})
+	}
+	err := clients.Wait()
+	return slices.Sorted(slices.Values(slices.Concat(latencies...))), err
+}
+
+// operate runs one operation of the i-th client.
+func (l *load) operate(ctx context.Context, i int) error {
+	switch l.Operation {
+	case sim.OpPut:
+		return l.client.Raw().Put(ctx, key(i%l.Regions, uint64(i)), value)
+	case sim.OpGet:
+		_, _, err := l.client.Raw().Get(ctx, key(i%l.Regions, 0))
+		return err
+	}
+	return l.client.Run(ctx, func(t *client.Txn) error {
+		t.Mode = l.Commit
+		for region := range l.Regions {
+			if err := t.Set(key(region, t.StartTS()), value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// counters returns the counters of each store, by its id.
+func (l *load) counters(ctx context.Context) (map[uint64]figures, error) {
+	stores, err := l.client.Scheduler().Stores(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := map[uint64]figures{}
+	for _, info := range stores {
+		if all[info.Store.ID], err = scrape(ctx, info.Store.StatusAddress); err != nil {
+			return nil, fmt.Errorf("read the metrics of store %d: %w", info.Store.ID, err)
+		}
+	}
+	return all, nil
+}
+
+// series are the counters of a store, by their names in /metrics.
+var series = map[string]study.Metric{
+	`process_cpu_seconds_total`:                    storeCPU,
+	`tinykv_transport_messages_total{what="sent"}`: study.Messages,
+	`tinykv_transport_bytes_total{what="sent"}`:    study.Bytes,
+	`tinykv_store_log_syncs_total`:                 study.Syncs,
+	`tinykv_store_data_writes_total`:               study.DataWrites,
+}
+
+func scrape(ctx context.Context, addr string) (figures, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	found := figures{}
+	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
+		name, text, _ := strings.Cut(lines.Text(), " ")
+		if value, err := strconv.ParseFloat(text, 64); err == nil && series[name] != "" {
+			found[series[name]] = value
+		}
+	}
+	for name, metric := range series {
+		if _, ok := found[metric]; !ok {
+			return nil, fmt.Errorf("%s is missing", name)
+		}
+	}
+	found[storeCPU] *= 1e6
+	return found, nil
+}

@@ -1,0 +1,56 @@
+// Command real runs the experiments of package study on three processes of kv serve, and reports their processor time. "labs study --real"
+// builds and starts it.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"tinykv/kv/sim"
+	"tinykv/labs/study"
+	"tinykv/labs/study/request"
+)
+
+func main() {
+	mode := study.Mode{Compare: compare}
+	for _, e := range study.Experiments {
+		if e.Estimate == nil && len(e.Workload.Faults) == 0 {
+			mode.Experiments = append(mode.Experiments, e)
+		}
+	}
+	mode.Experiments = append(mode.Experiments, study.Experiment{Name: separation})
+	mode.Main()
+}
+
+// figures are the results of one side of a comparison.
+type figures = map[study.Metric]float64
+
+func compare(ctx context.Context, e *study.Experiment, r *request.Request) (study.Comparison, error) {
+	if e.Name == separation {
+		return compareSeparation(ctx)
+	}
+	off, on := e.Workloads(r.Setting)
+	c := study.Comparison{Name: e.Name, Setting: fmt.Sprintf("%s; clients %d, real processes", e.What, on.Clients)}
+	both, err := measureBoth(func(side int, dir string) (figures, error) {
+		return measureCluster(ctx, r.Server, dir, []*sim.Workload{&off, &on}[side])
+	})
+	c.Add(both, study.Throughput, study.P50, study.P99, study.Messages, study.Bytes, study.Syncs, study.DataWrites, storeCPU, busiestCPU)
+	return c, err
+}
+
+// measureBoth measures side 0, without the optimization, and then side 1. Each gets an empty directory.
+func measureBoth(measure func(side int, dir string) (figures, error)) (both [2]figures, err error) {
+	for side := range both {
+		dir, err := os.MkdirTemp("", "tinykv-study")
+		if err != nil {
+			return both, err
+		}
+		both[side], err = measure(side, dir)
+		if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
+			return both, err
+		}
+	}
+	return both, nil
+}

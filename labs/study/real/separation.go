@@ -1,0 +1,97 @@
+// Key-value separation concerns only the engine, so this experiment uses pebble directly.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/labs/study"
+)
+
+const (
+	separation = "key-value-separation"
+
+	written study.Metric = "written/user byte" // by flushes and compactions
+	stored  study.Metric = "stored/live byte"  // at the end
+
+	valueBytes = 4 << 10
+	totalBytes = 128 << 20
+	keyCount   = totalBytes / valueBytes / 2
+)
+
+func compareSeparation(ctx context.Context) (study.Comparison, error) {
+	c := study.Comparison{Name: separation, Setting: fmt.Sprintf("%d MiB of puts to %d random keys, values of %d KiB; pebble alone",
+		totalBytes>>20, keyCount, valueBytes>>10)}
+	both, err := measureBoth(func(side int, dir string) (figures, error) { return measureEngine(ctx, dir, side == 1) })
+	c.Add(both, written, stored)
+	return c, err
+}
+
+// quiet is a logger for errors only.
+type quiet struct{ pebble.Logger }
+
+// Infof implements pebble.Logger.
+func (quiet) Infof(string, ...any) {}
+
+func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, err error) {
+	disk := &countingDisk{FS: vfs.Default}
+	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so few are left at the end.
+	o := &pebble.Options{FS: disk, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: quiet{pebble.DefaultLogger},
+		MemTableSize: 2 << 20, LBaseMaxBytes: 8 << 20, L0CompactionThreshold: 2, L0StopWritesThreshold: 4}
+	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
+		return pebble.ValueSeparationPolicy{Enabled: separate, MinimumSize: 1 << 10, MaxBlobReferenceDepth: 100, TargetGarbageRatio: 0.3}
+	}
+	db, err := pebble.Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	random, value, live := rand.NewChaCha8([32]byte{}), make([]byte, valueBytes), map[uint64]bool{}
+	for range totalBytes / valueBytes {
+		n := random.Uint64() % keyCount
+		live[n] = true
+		_, _ = random.Read(value) // never fails
+		if err := errors.Join(ctx.Err(), db.Set(key(0, n), value, pebble.NoSync)); err != nil {
+			return nil, err
+		}
+	}
+	if err := db.Flush(); err != nil {
+		return nil, err
+	}
+	m := db.Metrics()
+	return figures{written: float64(disk.written.Load()) / totalBytes,
+		stored: float64(uint64(m.Total().TablesSize)+m.BlobFiles.LiveSize) / float64(len(live)*valueBytes)}, nil
+}
+
+// countingDisk counts the bytes that are written to new files.
+type countingDisk struct {
+	vfs.FS
+	written atomic.Int64
+}
+
+// Create implements vfs.FS.
+func (d *countingDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := d.FS.Create(name, category)
+	if err != nil {
+		return nil, err
+	}
+	return countingFile{f, d}, nil
+}
+
+type countingFile struct {
+	vfs.File
+	disk *countingDisk
+}
+
+// Write implements vfs.File.
+func (f countingFile) Write(p []byte) (int, error) {
+	f.disk.written.Add(int64(len(p)))
+	return f.File.Write(p)
+}
