@@ -140,6 +140,9 @@ func (m *meter) call(t *transactor, i int) {
 		d.For = 2*tick + 4*(m.RoundTrip+m.Sync)
 	}
 	d.Store = max(1, c.locate(&c.clients[i], c.keyspace.name(d.Keys[0])).leader)
+	if m.FollowerReads && m.Operation == OpGet {
+		c.clients[i].followerReads, d.Store = true, (d.Store+uint64(i%2))%3+1
+	}
 	for ; !t.stopped; d.Store = d.Store%3 + 1 {
 		d.Value = c.lastCall + 1
 		call := c.startCall(&d)

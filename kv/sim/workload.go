@@ -28,6 +28,7 @@ type Workload struct {
 
 	Raft               raft.Config
 	HibernateTicks     int  // see store.Config
+	FollowerReads      bool // gets go to the followers, half of the clients to each
 	OneEventPerTurn    bool // the loop takes a turn after each request and each message
 	OneMessagePerFrame bool // otherwise the messages of one Send to one store share a frame
 
@@ -51,9 +52,9 @@ type Operation uint8
 
 // The operations. Values of puts have 8 to 95 bytes.
 const (
-	OpPut         Operation = iota
-	OpGet                   // at the leader
-	OpTransaction           // begins, writes one new key in each region, and commits
+	OpPut Operation = iota
+	OpGet
+	OpTransaction // begins, writes one new key in each region, and commits
 )
 
 // Measurement is the result of a workload. Its counts are totals of all stores, and include the work that they finish after the last answer.

@@ -146,6 +146,13 @@ var Experiments = []Experiment{
 		Better:   []Metric{Throughput, P50, Messages},
 	},
 	{
+		// Without leases the leader's reads also pass through its loop, which is where the model charges their time.
+		Name: "follower-reads", What: "gets without leases, which keep a store busy",
+		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) { w.FollowerReads, w.Read = true, 200*time.Microsecond }),
+		Off:      func(w *sim.Workload) { w.FollowerReads = false },
+		Better:   []Metric{Throughput, P50}, Worse: []Metric{Messages},
+	},
+	{
 		Name: "pre-vote", What: "puts, while a follower is cut off for 4s and returns",
 		Workload: workload(sim.OpPut, 1, zones, faults(cut(1, 3), cut(3, 1), cut(2, 3), cut(3, 2), heal)),
 		Off:      func(w *sim.Workload) { w.Raft.DisablePreVote = true },

@@ -62,7 +62,7 @@ func measureCluster(ctx context.Context, server, dir string, w *sim.Workload) (f
 		return nil, err
 	}
 	defer cluster.Close()
-	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: true})
+	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: true, FollowerReads: w.FollowerReads})
 	if err != nil {
 		return nil, err
 	}
