@@ -37,7 +37,9 @@ func TestFailuresShrink(t *testing.T) {
 			t.Run(stage.ID, func(t *testing.T) { sizes = append(sizes, shrinkStage(t, root, stage)...) })
 		}
 	}
-	require.NotEmpty(t, sizes)
+	if len(sizes) == 0 {
+		t.Skip("no mutant of these stages needs a seeded test: add -every 5")
+	}
 	slices.Sort(sizes)
 	short, _ := slices.BinarySearch(sizes, 21)
 	t.Logf("%d of %d failures have at most 20 faults and client calls: %v", short, len(sizes), sizes)

@@ -95,6 +95,9 @@ func (c *Cluster) do(d *Decision) bool {
 	if n == nil || !c.perform(n, d) {
 		return false
 	}
+	if c.opts.logStates {
+		n.logState() // a new role comes before its messages
+	}
 	if n.rn != nil {
 		n.pump()
 	}
