@@ -63,16 +63,21 @@ type merging struct {
 	ended     bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region into a neighbour, as this store has applied it. The caller has checked that this peer leads
-// (CheckLeader). If Merge returns nil, the request with this id is answered when the merge has ended here: nil if the target has taken
-// over the region, EpochNotMatchError if the merge was rolled back. An error is the answer, and nothing was proposed: ErrBadMerge
-// (checkMerge), BusyError if a peer lacks entries or a change is pending, and those of propose.
+// Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has checked that
+// this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. An error is the answer, and
+// nothing was proposed:
+//
+//   - the error of checkMerge;
+//   - BusyError unless every peer, also a learner, has this leader's whole log (Match in raft.Status);
+//   - those of command.Encode and propose.
+//
+// Readers have no lease from the proposal on: r.split is the position of its entry, as for a split.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
 	}
-	if len(r.conf.VotersOutgoing) > 0 || !r.allHaveLog() {
-		return &region.BusyError{Reason: "a peer of the region lacks entries of the log, or a membership change is pending"}
+	if !r.allHaveLog() {
+		return &region.BusyError{Reason: "a peer of the region lacks entries of the log"}
 	}
 	data, err := command.Encode(command.PrepareMerge{Epoch: r.region.Epoch, Target: target.ID, TargetEpoch: target.Epoch})
 	if err != nil {
@@ -85,7 +90,8 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	return nil
 }
 
-// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores.
+// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores. The source may be on either side of
+// the target, and the order of the peers doesn't matter.
 func checkMerge(source, target *region.Region) error {
 	left, right := source.Range, target.Range
 	if bytes.Compare(left.Start, right.Start) > 0 {
@@ -109,8 +115,13 @@ func (r *Replica) allHaveLog() bool {
 	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
 }
 
-// applyPrepareMerge freezes the region, at the same index on every replica, unless it has another epoch than at the proposal
-// (EpochNotMatchError). Pending reads fail. The request is answered when the merge ends.
+// applyPrepareMerge applies a PrepareMerge, the entry at this position. If the region has another epoch than at the proposal, or its
+// configuration is joint, nothing changes, and the result is EpochNotMatchError with a.region. Otherwise the region is frozen:
+//
+//   - it has the epoch that frozenEpoch returns, and a.merge.source describes the merge. Its record has both (PutRecord, batchFor);
+//   - the request has moved from a.proposals to a.merge.requests (take, add), so it waits until the merge ends;
+//   - pending reads have failed with the error of CheckMerging;
+//   - the next messages tell the followers that the entry is committed (BroadcastCommit): the target's leader may be on their store.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -132,11 +143,16 @@ func (r *Replica) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
 }
 
-// applyCommitMerge takes over the source's range and data, at the same index on every replica. Nothing changes if the region has
-// another epoch than at the proposal (EpochNotMatchError), or if this peer was removed.
+// applyCommitMerge applies a CommitMerge in the target. Nothing changes if the region has another epoch than the command (the result is
+// EpochNotMatchError with a.region), or if this peer was removed (no error). Otherwise this store has a peer of the source (Config.Peer),
+// which is readyToMerge. It may never get PrepareMerge itself, so it must be frozen here (freeze). Afterwards
 //
-// One batch has the record of the larger region and the tombstone of the source's peer. The Version is higher than that of both. The
-// source's peer has applied its log before PrepareMerge (waitsForSource).
+//   - a.region has the keys of both (mergedRegion). No data is copied or deleted;
+//   - one batch (batchFor) has the record of this peer and a tombstone of the source's peer, with its region. It deletes the source's
+//     applied position (appliedKey);
+//   - the source's peer has ended (endMerged).
+//
+// err stops the store: the error of freeze; ErrCorrupt if the regions fail checkMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
@@ -160,8 +176,12 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has applied its log before PrepareMerge at index. If it has not, it
-// will: the entries are committed, which this peer may not know, and its leader may be gone.
+// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its PrepareMerge at index. The target
+// asks again until it has.
+//
+// These entries are in its log and committed, but its leader may be gone. So readyToMerge tells raft that they are committed (CommitTo).
+// The log may have no entry at index, or another one. A peer that is not Initialized, or is installing a snapshot, isn't ready, and raft
+// is told nothing.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -189,7 +209,12 @@ func frozenEpoch(e region.Epoch) region.Epoch {
 	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
 }
 
-// mergedRegion returns the target after the merge.
+// mergedRegion returns the target after it has taken over a frozen source, its neighbour:
+//
+//   - it has the keys of both, and keeps its id, peers and ConfVer;
+//   - its Version is one more than the higher of the two;
+//   - Merged has the target's ids, then the source's, then the source itself; of these, the last maxMerged. Copies of the regions share
+//     the old lists, which must not change.
 func mergedRegion(target, source region.Region) region.Region {
 	if bytes.Compare(source.Range.Start, target.Range.Start) < 0 {
 		target.Range.Start = source.Range.Start
@@ -218,8 +243,9 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 // Ended reports whether the region is part of another one, which has this peer's data and has written its tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge ends the merge that the given PrepareMerge has begun. The region's Version grows. If it is not this merge that is
-// pending, nothing changes.
+// applyRollbackMerge applies a RollbackMerge in the source. Nothing changes unless the region is frozen by the very PrepareMerge that the
+// command names. Otherwise the region serves again: a.merge.source is nil, Version grows by one, and the record has both changes. The
+// requests in a.merge.requests fail with EpochNotMatchError, which names the new a.region (answerAll).
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merge.source; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return

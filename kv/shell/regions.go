@@ -27,8 +27,9 @@ func regionCommands() []command {
 		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region of a key", run: runRegion},
 		{name: "split", args: "KEY...", min: 1, max: -1, short: "split regions, so that each key begins one",
 			example: []string{"split g p"}, run: runSplit},
-		{name: "merge", args: "REGION TARGET", min: 2, max: 2, short: "merge a region into its neighbour, the target",
-			long: "First its replicas move to the stores of the target.", example: []string{"merge 7 1"}, run: runMerge},
+		{name: "merge", args: "REGION [TARGET]", min: 1, max: 2, short: "merge a region into its neighbour, the target",
+			long:    "First its replicas move to the stores of the target.\nWithout a target, it is the next region.",
+			example: []string{"merge 7 1"}, run: runMerge},
 		onRegion("transfer", "transfer the leadership of a region to a store", Regions.TransferLeader),
 		onRegion("add-peer", "add a replica of a region on a store", Regions.AddPeer),
 		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
@@ -55,6 +56,17 @@ func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
 	ids, err := parseIDs(in.args)
 	if err != nil {
 		return nil, err
+	}
+	if len(ids) == 1 {
+		all, err := s.opts.Cluster.ScanRegions(ctx, region.Range{}, maxRegionsShown)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(all, func(r scheduler.RegionInfo) bool { return r.Region.ID == ids[0] })
+		if i < 0 || i == len(all)-1 {
+			return nil, fmt.Errorf("regions lists no region after region %d: name a target", ids[0])
+		}
+		ids = append(ids, all[i+1].Region.ID)
 	}
 	return okResult{true}, s.opts.Regions.Merge(ctx, ids[0], ids[1])
 }

@@ -93,3 +93,9 @@ error: x is not the id of a region or a store: see regions and stores
 `, got)
 	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"}, m.commands)
 }
+
+func TestMergeWithoutTargetTakesTheNextRegion(t *testing.T) {
+	m := newMemoryCluster()
+	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name a target\n", runLines(t, m, "merge 2", "merge 4"))
+	assert.Equal(t, []string{"merge[2 4]"}, m.commands)
+}

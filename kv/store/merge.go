@@ -51,19 +51,27 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 func (s *Store) advanceMerges() {
 	for _, p := range s.turn.processed {
 		s.resumeMerge(p)
+		if p.Merging() == nil {
+			continue
+		}
 		if err := s.advanceMerge(p); err != nil {
 			s.fail(err)
 		}
 	}
 }
 
-// advanceMerge takes the next step of a merge whose source is the region of p. It must be called when the data store has everything
-// that is applied. Errors are those of the data store.
+// advanceMerge takes the next step of the merge for which p, the source, is frozen (Merging). Every store calls it after each turn of p.
+// The step depends on what this store knows about the target, from its peer (byRegion) or its tombstone (lastRegion):
+//
+//   - The target's peer has the epoch for which the merge was prepared: it proposes the merge (Replica.CommitMerge). It may hibernate
+//     (wake), and needs a turn for the proposal (enqueueReady).
+//   - The target has a newer epoch, and the source is not among its Merged: the merge can never be committed (Replica.RollbackMerge).
+//   - The target has no peer here, and no newer epoch is known: only another store can decide (Replica.PassLeadership).
+//   - Otherwise the source waits: the target's peer lags, or the merge is committed.
+//
+// The three methods do nothing on a follower, and may be called again. Errors are those of lastRegion.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
-	if m == nil {
-		return nil
-	}
 	target := s.byRegion[m.Target]
 	if target != nil && target.Region().Epoch == m.TargetEpoch {
 		s.wake(target)
@@ -80,7 +88,6 @@ func (s *Store) advanceMerge(p *peer) error {
 	case target == nil && !outdated:
 		p.PassLeadership() // the target has left this store, and only others know what has become of it
 	}
-	s.enqueueReady(p)
 	return nil
 }
 

@@ -1,0 +1,200 @@
+// The target: taking over the source.
+
+package stage3bc_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tinykv/kv/command"
+	"tinykv/kv/region"
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+	"tinykv/kv/store/storetest"
+	"tinykv/raft"
+)
+
+// The source never gets PrepareMerge. Its Version counts as if it had.
+func TestVersionIsHigherThanBoth(t *testing.T) {
+	for _, tt := range []struct{ source, target, want uint64 }{{1, 1, 3}, {8, 3, 10}, {3, 8, 9}} {
+		c, s := newFollower(t, covered, 2)
+		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(9, tt.source) })
+		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = epoch(4, tt.target) })
+		merge := takeOver(6)
+		merge.Epoch = epoch(4, tt.target)
+		commit(s, 2, merge)
+		mustHave(s, `2 ["", end)`)
+		got := s.View(2).Region.Epoch
+		c.Check(got == epoch(4, tt.want), fmt.Sprint("region 2 has epoch ", epoch(4, tt.want)), "%v", got)
+	}
+}
+
+func TestTargetNamesMergedRegions(t *testing.T) {
+	for _, earlier := range []int{1, 63} {
+		c, s := newFollower(t, covered, 2)
+		var ids []uint64
+		for i := range uint64(earlier) {
+			ids = append(ids, 100+i)
+		}
+		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Merged = ids })
+		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
+		commit(s, 2, takeOver(6))
+		want, got := append(ids, 50, 1), record(s, 2).Region.Merged
+		want = want[max(0, len(want)-64):]
+		c.Check(slices.Equal(got, want), fmt.Sprint("the record of region 2 has Merged ", want), "%v", got)
+	}
+}
+
+func TestSourceLeavesOnlyTombstone(t *testing.T) {
+	c, s := newFollower(t, atomic, 2)
+	commit(s, 2, takeOver(6))
+	rec := record(s, 1)
+	c.Check(rec.Tombstone && rec.Peer == storetest.Peer(1, 2) && rec.Region.Epoch == epoch(2, 2),
+		"region 1 has a tombstone of peer 12, with epoch 2/2", "%+v", rec)
+	c.Check(s.Applied(1).Index == 0 && s.LogState(1).Last.Index == 0, "region 1 has no applied position and no log",
+		"applied up to %d, a log up to %d", s.Applied(1).Index, s.LogState(1).Last.Index)
+	s.Restart(storetest.KeepAll)
+	c.Run()
+	mustHave(s, `2 ["", end)`)
+}
+
+func TestStaleCommitMergeChangesNothing(t *testing.T) {
+	for _, now := range []region.Epoch{epoch(2, 1), epoch(1, 2)} {
+		_, s := newFollower(t, stale, 2)
+		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Epoch = now })
+		commit(s, 2, takeOver(6))
+		mustHave(s, separate)
+		mustBe(s, first, false)
+	}
+}
+
+// A removed peer may still get entries. Its store need not have the source.
+func TestRemovedPeerTakesOverNothing(t *testing.T) {
+	_, s := newFollower(t, stale, 2)
+	restartWith(s, 2, func(rec *replica.Record) { rec.Region.Peers = slices.Delete(rec.Region.Peers, 1, 2) })
+	commit(s, 2, takeOver(6))
+	mustHave(s, `1 ["", "b")`)
+	mustBe(s, first, false)
+}
+
+// The store doesn't know that entries 6 and 7 are committed, and the source's leader is gone. Entry 8 is not committed: a later
+// leader has replaced it by PrepareMerge.
+func TestSourceCatchesUpWithoutLeader(t *testing.T) {
+	for _, known := range []uint64{5, 6} {
+		_, s := newFollower(t, complete, 2)
+		replicate(s, 1, known, put(first, "a", "6"), put(first, "aa", "7"), put(first, "a", "replaced"))
+		merge := takeOver(8)
+		merge.Term = 8
+		commit(s, 2, merge)
+		mustHave(s, `2 ["", end)`)
+		mustHold(s, "a=6 aa=7")
+	}
+}
+
+func TestTargetWaitsForSourceWithoutData(t *testing.T) {
+	c, s := newFollower(t, complete, 2)
+	restartWith(s, 1, func(rec *replica.Record) { rec.Tombstone = true })
+	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 7})
+	m.To.ID, m.Raft.To, m.Range.End = 99, 99, []byte("b")
+	c.Logf("a heartbeat creates peer 99 of region 1, without data")
+	c.Deliver(m)
+	c.Run()
+	commit(s, 2, takeOver(9))
+	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0, "region 2 waits, and region 1 commits nothing", "%s", s)
+}
+
+// The source is frozen here, but for an earlier merge, which was rolled back (tikv/tikv#6460).
+func TestEarlierPrepareMergeDoesNotCount(t *testing.T) {
+	_, s := newFollower(t, complete, 2)
+	replicate(s, 1, 6, prepare(first), command.RollbackMerge{Index: 6, Term: 7}, put(epoch(2, 3), "a", "between"))
+	commit(s, 2, takeOver(9))
+	mustHave(s, `2 ["", end)`)
+	mustHold(s, "a=between")
+}
+
+// No correct leader proposes these merges. To go on would give some keys to two regions.
+func TestImpossibleCommitMergeStopsStore(t *testing.T) {
+	stops := func(s *storetest.Store, target uint64, why string) {
+		t.Helper()
+		s.MayFail = true
+		commit(s, target, takeOver(6))
+		s.Cluster.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with ErrCorrupt: "+why, "error %v, regions %s", s.Err, ranges(s))
+	}
+	_, s := newFollower(t, covered, 3)
+	stops(s, 3, "regions 1 and 3 are not neighbours")
+	_, s = newFollower(t, covered, 2)
+	commit(s, 1, prepare(first), command.RollbackMerge{Index: 6, Term: 7})
+	stops(s, 2, "this merge was rolled back")
+}
+
+func TestMergeReachesAllStores(t *testing.T) {
+	for _, tt := range []struct {
+		source, target uint64
+		want           string
+	}{
+		{1, 2, `2 ["", "c"), 3 ["c", end)`}, {2, 1, `1 ["", "c"), 3 ["c", end)`},
+		{2, 3, `1 ["", "b"), 3 ["b", end)`}, {3, 2, `1 ["", "b"), 2 ["b", end)`},
+	} {
+		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
+		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2)) // another epoch and order of the peers
+		c.MustSucceed(leader.Merge(tt.source, tt.target))
+		leader.MustPut("bb", "3")
+		c.Tick(1)
+		for _, s := range c.Stores {
+			mustHave(s, tt.want)
+			mustHold(s, "a=1 b=2 bb=3")
+		}
+	}
+}
+
+func TestTargetLedElsewhereMergesAtOnce(t *testing.T) {
+	c, leader := newCluster(t, ends, storetest.Options{})
+	c.MustSucceed(leader.TransferLeader(c.Store(2), 2))
+	merge := leader.Merge(1, 2)
+	c.Run()
+	mustHave(c.Store(2), `2 ["", end)`)
+	c.Tick(1)
+	c.MustSucceed(merge)
+}
+
+// The first messages are lost, and only a leader that gets ticks repeats them.
+func TestHibernatingTargetWakesUp(t *testing.T) {
+	c, leader := newCluster(t, ends, storetest.Options{Config: func(cfg *store.Config) { cfg.HibernateTicks = 5 }})
+	c.Tick(20)
+	c.Network = lose(2, 2, 3)
+	merge := leader.Merge(1, 2)
+	c.Run()
+	c.Heal()
+	c.Tick(4)
+	c.MustSucceed(merge)
+}
+
+// A store crashes before each of its effects in turn.
+func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
+	for _, id := range []uint64{1, 2} {
+		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+			c, _ := newCluster(t, atomic, storetest.Options{})
+			return c, c.Store(id)
+		}, func(c *storetest.Cluster, _ *storetest.Store) {
+			c.Store(1).Merge(1, 2)
+			c.Tick(1)
+		}, func(c *storetest.Cluster, s *storetest.Store) {
+			source, target := record(s, 1), record(s, 2)
+			c.Check(source.Tombstone == target.Region.Range.Contains([]byte("a")), `exactly one region has recorded the key "a"`,
+				"%+v and %+v", source, target)
+			c.Tick(15, s) // so that the election timeouts of the stores end at different times
+			c.Tick(5, c.Store(3))
+			c.Tick(40)
+			for _, other := range c.Stores {
+				other.Put("aa", "3") // one of them leads
+			}
+			c.Tick(2)
+			for _, other := range c.Stores {
+				mustHave(other, ranges(s))
+				mustHold(other, "a=1 aa=3 b=2")
+			}
+		})
+	}
+}

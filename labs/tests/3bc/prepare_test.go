@@ -1,0 +1,114 @@
+// The source: proposing a merge, and being frozen.
+
+package stage3bc_test
+
+import (
+	"errors"
+	"testing"
+
+	"tinykv/kv/region"
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+	"tinykv/kv/store/storetest"
+	"tinykv/raft"
+)
+
+func TestImpossibleMergesAreRefused(t *testing.T) {
+	refused := func(leader *storetest.Store, source, target uint64, why string) {
+		t.Helper()
+		c, last := leader.Cluster, leader.LogState(source).Last
+		r := leader.Merge(source, target)
+		c.Run()
+		c.Check(errors.Is(r.Err(), store.ErrBadMerge), "ErrBadMerge: "+why, "%s", r)
+		c.Check(leader.LogState(source).Last == last, "the leader proposes nothing", "%s", leader)
+	}
+	refused(storetest.New(t, storetest.Options{Rule: possible}).Elect(1), 1, 1, "the only region has no neighbour")
+
+	c, leader := newCluster(t, possible, storetest.Options{Regions: 3})
+	refused(leader, 1, 3, "region 2 is between them")
+	refused(leader, 3, 1, "the last region is no neighbour of the first one")
+	refused(leader, 2, 2, "a region is not its own neighbour")
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
+	refused(leader, 1, 2, "only the source has a peer on store 3")
+	refused(leader, 2, 1, "only the target has a peer on store 3")
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2), 1))
+	refused(leader, 1, 2, "both have two peers, but on different stores")
+}
+
+func TestMergeNeedsWholeLogOnAllPeers(t *testing.T) {
+	for _, role := range []raft.ConfChangeType{raft.ConfChangeAddNode, raft.ConfChangeAddLearner} {
+		c, leader := newCluster(t, possible, storetest.Options{})
+		c.MustSucceed(leader.ChangePeer(role, storetest.Peer(1, 3)))
+		c.Isolate(c.Store(3))
+		leader.MustPut("a", "3")
+		mustFail[*region.BusyError](leader.Merge(1, 2))
+	}
+	_, leader := newCluster(t, possible, storetest.Options{})
+	leader.Put("a", "only the leader has it")
+	mustFail[*region.BusyError](leader.Merge(1, 2))
+}
+
+func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
+	c, leader := newCluster(t, possible, storetest.Options{})
+	c.Network = storetest.DropAll
+	leader.TransferLeader(c.Store(2))
+	mustFail[*region.BusyError](leader.Merge(1, 2))
+}
+
+// The other stores may complete the merge, and change the source's keys, before this store hears from them.
+func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
+	c, leader := newCluster(t, leaseEnds, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease before the merge", "%s", leader)
+	sent := false
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		sent = sent || len(m.Raft.Entries) > 0
+		c.Check(!sent || leader.View().LeaseUntil == 0, "region 1 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
+		return storetest.Drop
+	}
+	leader.Merge(1, 2)
+	c.Tick(2)
+	c.Check(sent, "store 1 sends PrepareMerge", "it sends no entry")
+}
+
+func TestStalePrepareMergeChangesNothing(t *testing.T) {
+	_, s := newFollower(t, stale, 2)
+	restartWith(s, 1, func(rec *replica.Record) { rec.Region.Epoch = epoch(2, 2) })
+	commit(s, 1, prepare(epoch(1, 2)), prepare(epoch(2, 1)))
+	mustBe(s, epoch(2, 2), false)
+
+	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{11, 12} })
+	commit(s, 1, prepare(epoch(2, 2)))
+	mustBe(s, epoch(2, 2), false)
+}
+
+func TestEntriesBehindPrepareMergeChangeNothing(t *testing.T) {
+	_, s := newFollower(t, frozen, 2)
+	commit(s, 1, put(first, "a", "before"), prepare(first), put(first, "a", "behind"), prepare(first))
+	mustBe(s, epoch(2, 2), true)
+	mustHold(s, "a=before")
+}
+
+func TestFrozenSourceRefusesRequests(t *testing.T) {
+	c, leader := newCluster(t, frozen, storetest.Options{})
+	c.Network = lose(2, 1, 2, 3)
+	merge := leader.Merge(1, 2)
+	c.Run()
+	c.MustWait(merge, "region 2 has no quorum")
+	for range 2 {
+		mustFail[*region.BusyError](leader.Put("a", "3"))
+		mustFail[*region.BusyError](leader.Read("a"))
+		mustFail[*region.BusyError](leader.Split(1, "aa"))
+		leader.Restart(storetest.KeepAll)
+	}
+}
+
+func TestPendingReadsFailAtPrepareMerge(t *testing.T) {
+	c, leader := newCluster(t, frozen, storetest.Options{})
+	c.Network = storetest.DropAll
+	read := leader.Read("a")
+	c.Run()
+	c.MustWait(read, "no follower confirms the leader")
+	c.Network = lose(2, 1, 2, 3)
+	leader.Merge(1, 2)
+	mustFail[*region.BusyError](read)
+}

@@ -1,0 +1,107 @@
+// Merges that can't be committed, and those that only seem so.
+
+package stage3bc_test
+
+import (
+	"errors"
+	"testing"
+
+	"tinykv/kv/command"
+	"tinykv/kv/raftlog"
+	"tinykv/kv/region"
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+	"tinykv/kv/store/storetest"
+	"tinykv/raft"
+)
+
+// Two leaders may propose the same rollback, and another merge may begin between the two entries.
+func TestRollbackEndsOnlyItsOwnMerge(t *testing.T) {
+	_, s := newFollower(t, stale, 2)
+	rollback := command.RollbackMerge{Index: 6, Term: 7}
+	commit(s, 1, prepare(first), rollback, rollback)
+	mustBe(s, epoch(2, 3), false)
+	commit(s, 1, prepare(epoch(2, 3)), rollback)
+	mustBe(s, epoch(3, 4), true)
+}
+
+func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
+	for _, change := range []func(leader *storetest.Store){
+		func(leader *storetest.Store) { leader.Split(2, "m") },
+		func(leader *storetest.Store) { leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2) },
+		func(leader *storetest.Store) { leader.Merge(2, 1) },
+	} {
+		c, leader := newCluster(t, ends, storetest.Options{})
+		change(leader)
+		current := mustFail[*region.EpochNotMatchError](leader.Merge(1, 2)).Current
+		c.Check(len(current) > 0 && current[0].Epoch == epoch(2, 3), "the error names region 1 at epoch 2/3", "%+v", current)
+		leader.MustPut("a", "3")
+		leader.MustPut("b", "4")
+		mustBe(c.Store(2), epoch(2, 3), false)
+	}
+}
+
+// The target's peer on the store of the source's new leader has not reached the epoch of the merge.
+func TestSourceWaitsForLaggingTarget(t *testing.T) {
+	c, leader := newCluster(t, decided, storetest.Options{})
+	c.Network = lose(2, 2)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
+	c.Network = lose(2, 1, 2, 3)
+	leader.Merge(1, 2)
+	c.Run()
+	next := c.CampaignBehind(leader, c.Store(2))
+	c.Tick(2)
+	mustWaitAsLeader(next)
+}
+
+// mustWaitAsLeader ends the test unless region 1 is still frozen, and the store has not tried to transfer its leadership.
+func mustWaitAsLeader(s *storetest.Store) {
+	s.Cluster.T.Helper()
+	mustBe(s, epoch(2, 2), true)
+	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 1 waits", "it transfers its leadership")
+}
+
+// withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of the target, with a newer epoch.
+func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
+	t.Helper()
+	c, s := newFollower(t, decided, 2)
+	restartWith(s, 2, func(rec *replica.Record) {
+		rec.Tombstone, rec.Region.Epoch, rec.Region.Merged = true, epoch(2, 3), merged
+	})
+	restartWith(s, 1, func(rec *replica.Record) {
+		rec.Region.Epoch = epoch(2, 2)
+		rec.Merging = &replica.Merging{Target: 2, TargetEpoch: first, Prepared: raftlog.Position{Index: 5, Term: 5}}
+	})
+	c.Heal()
+	return c.Campaign(2)
+}
+
+// The target's epoch is also newer if it has taken over this very source (tikv/tikv#6584).
+func TestCommittedMergeIsNotRolledBack(t *testing.T) {
+	mustWaitAsLeader(withoutTarget(t, 1, 7))
+	mustBe(withoutTarget(t, 7), epoch(2, 3), false)
+}
+
+func TestUnreadableTombstoneStopsStore(t *testing.T) {
+	s := withoutTarget(t, 1)
+	s.MayFail, s.Data.FailRead = true, errors.New("the disk fails")
+	s.Cluster.Tick(1)
+	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the error of its disk", "error: %v", s.Err)
+}
+
+// Store 1 learns from the scheduler that its peer of the target was removed, but not whether the merge was committed before.
+func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
+	c, leader := newCluster(t, ends, storetest.Options{})
+	other := c.Store(2)
+	c.MustSucceed(leader.TransferLeader(other, 2))
+	c.Network = lose(2, 1)
+	c.MustSucceed(other.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 1), 2))
+	merge := leader.Merge(1, 2)
+	c.Run()
+	c.MustWait(merge, "store 1 has not heard that region 2 has changed")
+	leader.Deliver(store.CurrentRegion{Region: other.View(2).Region})
+	c.Tick(5)
+	mustFail[*region.EpochNotMatchError](merge)
+	c.Rule = decided
+	c.Check(!leader.Leads(1), "another store leads region 1 and rolls the merge back", "store 1 has done it")
+}

@@ -1,0 +1,189 @@
+// Package stage3bc_test grades exercise 3bc: region merge. Two Raft groups agree that one of them takes over the other.
+//
+// This file contains the rules of the handout and shared helpers. Package storetest drives the stores.
+package stage3bc_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/kv/command"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/replica"
+	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// The rules of the handout 3bc.
+var (
+	possible = explain.Rule{ID: "INV-3bc.1",
+		Says: "the leader proposes a merge only into a neighbour on the same stores, and only if all peers have its whole log"}
+	frozen = explain.Rule{ID: "INV-3bc.2",
+		Says: "from PrepareMerge until the merge ends, the source serves nothing and doesn't change, also after a restart"}
+	leaseEnds = explain.Rule{ID: "INV-3bc.3",
+		Says: "readers of the source have no lease from the moment in which PrepareMerge is sent"}
+	stale = explain.Rule{ID: "INV-3bc.4",
+		Says: "a command that doesn't fit the region's epoch, members or pending merge changes nothing"}
+	covered = explain.Rule{ID: "INV-3bc.5",
+		Says: "after a merge, the target has the keys and the data of both regions, a higher Version than both, and names the source"}
+	complete = explain.Rule{ID: "INV-3bc.6",
+		Says: "a store merges when its source has applied exactly the entries before PrepareMerge, without the help of a leader"}
+	atomic = explain.Rule{ID: "INV-3bc.7",
+		Says: "a crash leaves all of a merge or nothing, and the source leaves only a tombstone"}
+	decided = explain.Rule{ID: "INV-3bc.8",
+		Says: "a merge is rolled back only if it can never be committed"}
+	ends = explain.Rule{ID: "INV-3bc.9",
+		Says: "every merge ends without waiting for a timeout, and its request gets the outcome"}
+	together = explain.Rule{ID: "INV-3bc.10",
+		Says: "a cluster whose regions merge keeps acknowledged writes and behaves like a single store"}
+)
+
+// separate is what ranges returns while regions 1 and 2 are not merged.
+const separate = `1 ["", "b"), 2 ["b", end)`
+
+// first is the epoch with which all regions start.
+var first = epoch(1, 1)
+
+func epoch(confVer, version uint64) region.Epoch {
+	return region.Epoch{ConfVer: confVer, Version: version}
+}
+
+// newCluster returns a cluster with at least two regions, which store 1 leads. Region 1 has a=1, and region 2 has b=2.
+func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetest.Cluster, *storetest.Store) {
+	t.Helper()
+	o.Rule, o.Regions = rule, max(o.Regions, 2)
+	c := storetest.New(t, o)
+	leader := c.Elect(1)
+	leader.MustPut("a", "1")
+	leader.MustPut("b", "2")
+	c.Tick(1)
+	return c, leader
+}
+
+// newFollower returns store 2 of a cluster without leaders. The test plays them: see commit.
+func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
+	t.Helper()
+	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions})
+	c.Network = storetest.DropAll
+	c.Run()
+	return c, c.Store(2)
+}
+
+// commit appends commands to a follower's log of a region, in term 7, and commits them. The first entry of a log has index 6.
+func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
+	s.Cluster.T.Helper()
+	replicate(s, regionID, s.LogState(regionID).Last.Index+uint64(len(commands)), commands...)
+	replicate(s, regionID, s.LogState(regionID).Last.Index) // in place of the next heartbeat
+}
+
+// replicate is commit with any commit index.
+func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
+	c, last := s.Cluster, s.LogState(regionID).Last
+	c.T.Helper()
+	m := replica.Message{RegionID: regionID, From: storetest.Peer(regionID, 1), To: storetest.Peer(regionID, s.ID), Epoch: first}
+	m.Raft = raft.Message{Type: raft.MsgApp, From: m.From.ID, To: m.To.ID, Term: 7, Index: last.Index, LogTerm: last.Term, Commit: committed}
+	for i, cmd := range commands {
+		data, err := command.Encode(cmd)
+		c.Must("encoding a command", err)
+		m.Raft.Entries = append(m.Raft.Entries, raft.Entry{Index: last.Index + 1 + uint64(i), Term: 7, Data: data})
+	}
+	c.Logf("%s", storetest.FormatMessage(&m))
+	c.Deliver(m)
+	c.Run()
+}
+
+// prepare returns the command that prepares region 1, at an epoch, for a merge into region 2.
+func prepare(e region.Epoch) command.PrepareMerge {
+	return command.PrepareMerge{Epoch: e, Target: 2, TargetEpoch: first}
+}
+
+// takeOver returns the command by which a target takes over region 1, whose PrepareMerge is at index.
+func takeOver(index uint64) command.CommitMerge {
+	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
+}
+
+func put(e region.Epoch, key, value string) command.Write {
+	return command.Write{Epoch: e, Batch: storetest.PutBatch(key, value)}
+}
+
+// record returns what the data store of s has recorded about a region's peer.
+func record(s *storetest.Store, regionID uint64) replica.Record {
+	s.Cluster.T.Helper()
+	snap, err := s.Data.Engine.Snapshot()
+	s.Cluster.Must("taking a snapshot of the data", err)
+	defer snap.Close()
+	rec, _, err := replica.ReadRecord(snap, regionID)
+	s.Cluster.Must(fmt.Sprintf("reading the record of region %d on store %d", regionID, s.ID), err)
+	return rec
+}
+
+// restartWith changes the record of a region on the disk, and restarts the store.
+func restartWith(s *storetest.Store, regionID uint64, change func(rec *replica.Record)) {
+	s.Cluster.T.Helper()
+	rec := record(s, regionID)
+	change(&rec)
+	s.Cluster.Logf("store %d has the record %+v", s.ID, rec)
+	var b engine.Batch
+	replica.PutRecord(&b, &rec)
+	s.Cluster.Must("writing the record", s.Data.Write(&b, engine.Synced))
+	s.Restart(storetest.KeepAll)
+	s.Cluster.Run()
+}
+
+// ranges returns the regions that a store has published.
+func ranges(s *storetest.Store) string {
+	var all []string
+	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
+		if v := s.Views[id]; !v.Removed {
+			all = append(all, fmt.Sprint(id, " ", v.Region.Range))
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// mustHave ends the test unless a store has exactly these regions.
+func mustHave(s *storetest.Store, want string) {
+	s.Cluster.T.Helper()
+	s.Cluster.Check(ranges(s) == want, fmt.Sprintf("store %d has the regions %s", s.ID, want), "%s", ranges(s))
+}
+
+// mustHold ends the test unless a store has exactly these pairs.
+func mustHold(s *storetest.Store, want string) {
+	s.Cluster.T.Helper()
+	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q", s.Pairs())
+}
+
+// mustBe ends the test unless a store has published and recorded region 1 with this epoch, and as frozen or not.
+func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
+	s.Cluster.T.Helper()
+	rec := record(s, 1)
+	s.Cluster.Check(s.View().Region.Epoch == e && rec.Region.Epoch == e && (rec.Merging != nil) == isFrozen && len(rec.ConfState.Voters) > 0,
+		fmt.Sprintf("region 1 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
+		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v", s.View().Region.Epoch, rec.Region.Epoch,
+		rec.ConfState.Voters, rec.Merging)
+}
+
+// mustFail calls Run, and ends the test unless the request has failed with an E.
+func mustFail[E error](r *storetest.Request) E {
+	c := r.Store.Cluster
+	c.T.Helper()
+	c.Run()
+	err, ok := storetest.ErrorAs[E](r)
+	c.Check(ok, fmt.Sprintf("%s fails with %T", r.Name, err), "%s", r)
+	return err
+}
+
+// lose returns a Network that loses the messages of a region to the given stores.
+func lose(regionID uint64, to ...uint64) func(m *replica.Message) storetest.Delivery {
+	return func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == regionID && slices.Contains(to, m.To.StoreID) {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+}

@@ -1,0 +1,29 @@
+// Simulated clusters whose regions merge, split and move.
+
+package stage3bc_test
+
+import (
+	"testing"
+
+	"tinykv/kv/sim"
+	"tinykv/raft"
+)
+
+// rules maps the simulator's invariants to the rules of this stage.
+var rules = map[string]string{
+	"coverage":       covered.Headline(),
+	"range":          covered.Headline(),
+	"epoch":          covered.Headline(),
+	"replicas-equal": covered.Headline(),
+	"restart":        atomic.Headline(),
+	"fresh":          leaseEnds.Headline(),
+	"one-answer":     ends.Headline(),
+	"converge":       ends.Headline(),
+	"":               together.Headline(),
+}
+
+func TestMergesUnderFaults(t *testing.T) {
+	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{Regions: 6, MaxRegions: 7, SpareStores: 1, Ticks: 200,
+		Bias: sim.BiasAll, Raft: raft.Config{ReadMode: raft.ReadLease}},
+		MustCover: []string{"merge committed", "merge rolled back", "crash", "lease read"}})
+}
