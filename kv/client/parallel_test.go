@@ -36,6 +36,12 @@ func (s *slowTransport) send(_ context.Context, _ string, req request) (response
 	switch req.name {
 	case "RawScan":
 		return &kvrpcpb.RawScanResponse{}, nil
+	case "RawBatchGet":
+		return &kvrpcpb.RawBatchGetResponse{}, nil
+	case "RawBatchPut":
+		return &kvrpcpb.RawBatchPutResponse{}, nil
+	case "RawBatchDelete":
+		return &kvrpcpb.RawBatchDeleteResponse{}, nil
 	case "RawChecksum":
 		return &kvrpcpb.RawChecksumResponse{TotalKvs: 1}, nil
 	}
@@ -46,6 +52,11 @@ func (s *slowTransport) close() error { return nil }
 
 func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 	const regions = 24
+	var keys [][]byte
+	var pairs []Pair
+	for i := range byte(regions) {
+		keys, pairs = append(keys, []byte{'a' + i}), append(pairs, Pair{Key: []byte{'a' + i}})
+	}
 	for name, test := range map[string]struct {
 		call    func(ctx context.Context, kv Raw) error
 		seconds int
@@ -55,6 +66,9 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 			assert.Equal(t, uint64(regions), sum.Pairs)
 			return err
 		}, 3},
+		"batch get":    {func(ctx context.Context, kv Raw) error { _, err := kv.BatchGet(ctx, keys); return err }, 3},
+		"batch put":    {func(ctx context.Context, kv Raw) error { return kv.BatchPut(ctx, pairs) }, 3},
+		"batch delete": {func(ctx context.Context, kv Raw) error { return kv.BatchDelete(ctx, keys) }, 3},
 		"delete range": {func(ctx context.Context, kv Raw) error { return kv.DeleteRange(ctx, region.Range{}) }, 3},
 		"scan":         {func(ctx context.Context, kv Raw) error { _, err := kv.Scan(ctx, ScanOptions{}, 10); return err }, 5},
 		"reverse scan": {func(ctx context.Context, kv Raw) error {

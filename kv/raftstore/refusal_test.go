@@ -1,0 +1,46 @@
+// Changes of a region that the store refuses.
+
+package raftstore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/command"
+	"tinykv/raft"
+)
+
+func TestRefusedChangesAreCountedByReason(t *testing.T) {
+	runCluster(t, nil, func(c *cluster) {
+		n, ctx := c.leader(1, 2, 3), c.Context()
+		others := c.others(n.id)
+		c.cut(others[0])
+		time.Sleep(5 * time.Second)
+		before, stale := n.view(), n.rc()
+		stale.RegionEpoch.ConfVer++
+		alive, _ := before.Region.PeerOn(others[1])
+		for reason, err := range map[string]error{
+			"bad_split":       n.store.SplitRegion(ctx, n.rc(), []command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}),
+			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, 9),
+			"bad_change":      n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, before.Peer),
+			"no_quorum":       n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, alive),
+			"epoch_not_match": n.store.ChangePeer(ctx, stale, raft.ConfChangeRemoveNode, alive),
+		} {
+			assert.Equal(c, 1.0, n.answers(reason), "%s: %v", reason, err)
+		}
+		assert.Equal(c, before.Applied, n.view().Applied)
+	})
+}
+
+// answers returns the number of answers with an outcome.
+func (n *node) answers(outcome string) float64 {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(n.store.metrics.answers.WithLabelValues(outcome))
+	families, err := registry.Gather()
+	require.NoError(n.c, err)
+	return families[0].GetMetric()[0].GetCounter().GetValue()
+}

@@ -1,0 +1,246 @@
+// The injected bugs that concern members, splits and merges.
+
+package sim
+
+import (
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/replica"
+	"tinykv/kv/store"
+	"tinykv/raft"
+)
+
+var regionBugs = []injectedBug{
+	{"a removed peer counts towards the quorum", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(s store.Send) store.Effect {
+				for _, m := range s.Messages {
+					if removed, ok := f.lastRemoved(m.RegionID); ok && m.Raft.Type == raft.MsgApp {
+						m.To, m.Raft.To = removed, removed.ID
+						s.Messages = append(s.Messages, m)
+					}
+				}
+				return s
+			})
+		},
+		event: func(f *faultyStore, e store.Event) eventList {
+			m, ok := e.(store.Receive)
+			if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
+				return eventList{e}
+			}
+			if removed, ok := f.lastRemoved(m.RegionID); ok && m.From == removed {
+				m.From = f.p.c.model.regions[m.RegionID].state().region.Peers[0]
+				m.Raft.From = m.From.ID
+			}
+			return eventList{m}
+		}}, []string{"durable-quorum"}},
+
+	{"a destroyed peer returns", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				if v := p.Views[0]; v.Removed && v.Term == 0 { // its last view
+					v.Removed = false
+					f.extra = effectList{store.Publish{Views: []replica.View{v}}}
+				}
+				return p
+			})
+		}}, []string{"data-removed"}},
+
+	{"the log of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2, Ticks: 100, Limits: replica.Limits{CompactEntries: 1 << 20}},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
+		}}, []string{"converge"}},
+
+	{"the published epoch decreases", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				if f.every(30) && p.Views[0].Region.Epoch.ConfVer > 2 {
+					p.Views[0].Region.Epoch.ConfVer--
+				}
+				return p
+			})
+		}}, []string{"epoch"}},
+
+	{"data of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		turn: func(_ *faultyStore, effects effectList) effectList {
+			return replace(effects, func(d store.WriteData) store.Effect {
+				rest, destroys := new(engine.Batch), false
+				for op := range d.Batch.Ops() {
+					destroys = destroys || op.CF == engine.Meta && op.Kind == engine.OpDelete
+					if op.Kind != engine.OpDeleteRange {
+						rest.Take(op)
+					}
+				}
+				if destroys {
+					d.Batch = rest
+				}
+				return d
+			})
+		}}, []string{"data-removed"}},
+
+	{"a voter is replaced without a joint configuration", Options{Bias: BiasAll, SpareStores: 1}, faultyStore{
+		turn: func(_ *faultyStore, effects effectList) effectList {
+			var data *engine.Batch
+			replace(effects, func(d store.WriteData) store.Effect { data = d.Batch; return d })
+			return replace(effects, func(p store.Publish) store.Effect {
+				if v := p.Views[0]; v.Joint != nil && data != nil {
+					conf := raft.ConfState{Voters: v.Joint.Voters, Learners: v.Joint.LearnersNext}
+					replica.PutRecord(data, &replica.Record{Peer: v.Peer, Region: v.Region, ConfState: conf})
+				}
+				return p
+			})
+		}}, []string{"joint"}},
+
+	{"a checksum includes later entries", Options{Bias: BiasAll}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+		return moveBehind[store.Checksum, store.WriteData](effects)
+	}}, []string{"checksum"}},
+
+	{"followers serve reads without a read index", Options{NoFaults: true, FollowerReaders: 2}, faultyStore{
+		event: func(f *faultyStore, e store.Event) eventList {
+			if r, ok := e.(store.Read); ok && r.AnyReplica {
+				f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
+				return nil
+			}
+			return eventList{e}
+		}}, []string{"fresh"}},
+
+	{"data without a peer", Options{NoFaults: true, SpareStores: 1}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		if f.p.id == 4 && f.every(10) {
+			f.p.put(engine.Raw, "key01", value(1))
+		}
+		return effects
+	}}, []string{"range"}},
+
+	{"regions overlap after a split", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+			created.Region.Range.Start = nil
+			replica.PutRecord(b, &created)
+		})
+	}}, []string{"coverage"}},
+
+	{"a split leaves a gap", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+			created.Region.Range.Start = append(slices.Clone(created.Region.Range.Start), 0)
+			replica.PutRecord(b, &created)
+		})
+	}}, []string{"coverage"}},
+
+	{"a write is applied on the wrong side of a split", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+			b.Put(engine.Raw, created.Region.Range.Start, value(1))
+		})
+	}}, []string{"replicas-equal"}},
+
+	{"a merge deletes the data of the source", merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		return changeMerges(f, effects, func(b *engine.Batch, source, _ *replicaState) {
+			deleteAll(b, source.dataRange)
+		})
+	}}, []string{"replicas-equal"}},
+
+	{"a merge leaves the keys of the source without a region", merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
+			replica.PutRecord(b, &replica.Record{Peer: target.view.Peer, Region: target.state.region, ConfState: target.state.conf})
+		})
+	}}, []string{"coverage"}},
+
+	{"a lease outlives a split", Options{MaxRegions: 12, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}, faultyStore{
+		turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
+					last := &f.p.replica(v.Region.ID).view
+					return v.Leads() && v.LeaseUntil == 0 && last.LeaseUntil > 0 && last.Region.Epoch == v.Region.Epoch
+				})
+				return p
+			})
+		}}, []string{"fresh"}},
+
+	{"a lease outlives a merge", merges, faultyStore{
+		event: func(f *faultyStore, e store.Event) eventList {
+			if merge, ok := e.(store.MergeRegion); ok {
+				f.merged = merge.RegionID
+			}
+			return eventList{e}
+		}, turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool { return v.Region.ID == f.merged })
+				return p
+			})
+		}}, []string{"fresh"}},
+
+	{"a region forgets that it is being merged", merges, faultyStore{done: func(f *faultyStore) {
+		for _, r := range f.p.replicas {
+			if r.exists && r.state.merging != nil {
+				b := new(engine.Batch)
+				replica.PutRecord(b, &replica.Record{Peer: r.view.Peer, Region: r.state.region, ConfState: r.state.conf})
+				_ = f.p.engine.Write(b, engine.Buffered)
+			}
+		}
+	}}, []string{"replicas-equal"}},
+}
+
+// lastRemoved returns the peer on another store that the last change of a region has removed.
+func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
+	if g := f.p.c.model.regions[regionID]; g != nil && g.state().previous != nil {
+		for _, p := range g.state().previous.region.Peers {
+			if !slices.Contains(g.state().region.Peers, p) {
+				return p, p.StoreID != f.p.id
+			}
+		}
+	}
+	return region.Peer{}, false
+}
+
+// splits and merges are options with many of these.
+var (
+	splits = Options{MaxRegions: 12, Bias: BiasRegions}
+	merges = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
+)
+
+// changeCreated lets change add to a write that creates regions, for each new one.
+func changeCreated(effects effectList, change func(b *engine.Batch, created replica.Record)) effectList {
+	var data *engine.Batch
+	for _, e := range effects {
+		switch e := e.(type) {
+		case store.WriteData:
+			data = e.Batch
+		case store.Publish:
+			for _, v := range e.Views {
+				if v.Region.ID > firstNewID && v.Applied == replica.InitialPosition && data != nil {
+					rec := replica.Record{Peer: v.Peer, Region: v.Region}
+					for _, p := range v.Region.Peers {
+						rec.ConfState.Voters = append(rec.ConfState.Voters, p.ID)
+					}
+					change(data, rec)
+				}
+			}
+		}
+	}
+	return effects
+}
+
+// changeMerges lets change add to a write that merges a region into another one.
+func changeMerges(f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState)) effectList {
+	var data *engine.Batch
+	for _, e := range effects {
+		switch e := e.(type) {
+		case store.WriteData:
+			data = e.Batch
+		case store.Publish:
+			for _, v := range e.Views {
+				source := f.p.replica(v.Region.ID)
+				if m := source.model().state().merging; v.Removed && m != nil && data != nil {
+					change(data, source, f.p.replica(m.Target))
+				}
+			}
+		}
+	}
+	return effects
+}
+
+func deleteAll(b *engine.Batch, keys region.Range) {
+	for _, cf := range userCFs {
+		b.DeleteRange(cf, keys.Start, keys.End)
+	}
+}
