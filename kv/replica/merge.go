@@ -145,7 +145,7 @@ func (r *Replica) CheckMerging() error {
 
 // applyCommitMerge applies a CommitMerge in the target. Nothing changes if the region has another epoch than the command (the result is
 // EpochNotMatchError with a.region), or if this peer was removed (no error). Otherwise this store has a peer of the source (Config.Peer),
-// which is readyToMerge. It may never get PrepareMerge itself, so it must be frozen here (freeze). Afterwards
+// which is readyToMerge. It may never get PrepareMerge itself, so it must be frozen here (Replica.freeze). Afterwards
 //
 //   - a.region has the keys of both (mergedRegion). No data is copied or deleted;
 //   - one batch (batchFor) has the record of this peer and a tombstone of the source's peer, with its region. It deletes the source's
