@@ -82,6 +82,7 @@ func TestLostStoreIsReplaced(t *testing.T) {
 
 	// Without the second store, the quorum needs the new one.
 	require.NoError(t, nodes[1].Close(step(t)))
+	assert.True(t, hasJointChange(t, nodes[1]), "the scheduler has moved the vote in one step")
 	require.NoError(t, kv.Put(step(t), []byte("k"), []byte("v")))
 	for i := range 50 {
 		value, _, err := kv.Get(step(t), fmt.Append(nil, i))

@@ -17,7 +17,7 @@ import (
 )
 
 // moveTimeout is how long after its last request a move counts as abandoned. Then the scheduler may promote its learner.
-const moveTimeout = 2 * time.Second
+const moveTimeout = 5 * time.Second
 
 var errMoving = errors.New("the replica is still moving: repeat the command")
 

@@ -3,6 +3,8 @@
 package node
 
 import (
+	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,9 +13,12 @@ import (
 
 	"tinykv/kv/admin"
 	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftlog"
 	"tinykv/kv/region/regionpb"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
+	"tinykv/raft"
 )
 
 func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
@@ -43,6 +48,26 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	value, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
 	assert.Equal(t, "v", string(value))
+	require.NoError(t, second.Close(step(t)))
+	assert.True(t, hasJointChange(t, second))
+}
+
+// hasJointChange reports whether the log of region 1 on a closed node has a change of two peers.
+func hasJointChange(t *testing.T, n *Node) bool {
+	t.Helper()
+	e, err := pebble.Open(n.dir.Raft(), pebble.Options{ShortLived: true})
+	require.NoError(t, err)
+	defer e.Close()
+	log, err := raftlog.Open(e, raftlog.Options{})
+	require.NoError(t, err)
+	state, _, err := log.State(1)
+	require.NoError(t, err)
+	entries, err := log.Entries(1, state.Truncated.Index+1, state.Last.Index+1, math.MaxUint64)
+	require.NoError(t, err)
+	return slices.ContainsFunc(entries, func(e raft.Entry) bool {
+		change, _ := raft.DecodeConfChange(e.Data)
+		return e.Type == raft.EntryConfChange && len(change.Changes) == 2
+	})
 }
 
 func TestReplicaRead(t *testing.T) {
