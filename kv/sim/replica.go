@@ -113,6 +113,8 @@ func (r *replicaState) checkStart() {
 		r.fail("durable", "the log is %+v after a restart; the last written one was %+v", found, r.written[len(r.written)-1])
 	case known && !found.exists:
 		r.durable = durable{} // the peer was destroyed
+	case r.written == nil && !found.exists && r.tombstone != 0 && r.tombstone >= r.peer:
+		r.durable = durable{} // the write that removed its log has failed, but reached the disk
 	}
 	r.written = []logState{found}
 	r.truncated = found.truncated.Index
