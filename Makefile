@@ -11,11 +11,11 @@ export GO111MODULE = on
 export GOWORK = off
 
 # What decides without I/O has no goroutine, so nothing in it can race: make race leaves it out.
-PURE = ^tinykv/(kv/(command|raftlog|raw|region|replica|sim|store)|scheduler/(balance|cluster|tso))(/|$$)
+PURE = ^tinykv/(kv/(command|raftlog|raw|region|replica|sim|store)|scheduler/(balance|cluster|sim|tso))(/|$$)
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim crash failover chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim balance placement crash failover chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
 
 help: ## list the verbs
 	@grep -hE '^[a-z%]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{sub(/%/, "1a", $$1); printf "  make %-10s %s\n", $$1, $$2}'
@@ -45,6 +45,13 @@ race: ## the tests of the packages that have goroutines, under the race detector
 
 sim: ## simulate clusters that crash, split and move, and check every step (SEEDS=1000); SCENARIO=all has all faults and prints their totals
 	$(GO) test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
+
+balance: ## simulate the scheduler with 1,000 stores and 100,000 regions for two days, and draw the curves of the guide
+	$(GO) run ./scheduler/sim --full --svg doc/pictures/balance-full.svg
+
+placement: ## real stores join, die and get hot while clients measure latency; it needs an idle machine (REGIONS=200)
+	$(GO) test -count=1 -timeout 60m -v -run '^Test(ReplicasFollowTheStores|WritesSucceedWhenAZoneFails)$$' ./kv -timed -regions $(or $(REGIONS),200)
+	$(GO) test -count=1 -timeout 60m -v -run '^TestHotRegions' ./kv/node -hot
 
 crash: ## kill -9 a server hundreds of times while it is written to (KILLS=300)
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
@@ -108,7 +115,7 @@ book: labs ## read the guide and the handouts in a browser: make book [EXPORT=si
 
 pictures: ## draw the pictures of the guide again
 	cd doc/pictures/draw && $(GO) run .
-	$(GO) test ./scheduler/balance -run '^TestPicture' -update
+	$(GO) run ./scheduler/sim --svg doc/pictures/balance.svg
 	$(GO) test ./labs/study -update
 
 proto: ## generate the Go code of proto/ again

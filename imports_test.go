@@ -90,6 +90,7 @@ var directions = map[string][]string{
 	"scheduler/cluster":             {"kv/region"},
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
+	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster"},
 	"scheduler/server":              {"scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/mvcc/...", "kv/region/...", "proto/..."},
 	"scheduler/httpapi":             {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/region", "proto/..."},
 	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/atomicfile", "kv/listener", "kv/security"},

@@ -24,6 +24,8 @@ import (
 
 var regionCount = flag.Int("regions", 30, "number of regions in TestReplicasFollowTheStores")
 
+var timed = flag.Bool("timed", false, "check latencies while stores join and die; it needs an idle machine")
+
 // placementLimit bounds the wait for replicas that move. 30 regions take a few seconds on an idle machine.
 const placementLimit = 5 * time.Minute
 
@@ -38,18 +40,24 @@ func TestReplicasFollowTheStores(t *testing.T) {
 	fourth, err := c.AddStore(step(t))
 	require.NoError(t, err)
 	l.awaitReplicas(t, 1, 2, 3, fourth)
-	l.report(t, "a store joins")
+	joining := l.report(t, "a store joins")
 
 	require.NoError(t, c.Kill(2))
 	l.awaitReplicas(t, 1, 3, fourth)
-	l.report(t, "a store is killed for good")
+	replacing := l.report(t, "a store is killed for good")
 
 	fifth, err := c.AddStore(step(t))
 	require.NoError(t, err)
 	require.NoError(t, l.scheduler.DrainStore(step(t), 1))
 	l.awaitReplicas(t, 3, fourth, fifth)
 	l.report(t, "another one joins, and a store is drained")
-	l.report(t, "nothing moves")
+	if *timed {
+		time.Sleep(10 * time.Second) // for enough calls
+	}
+	if normal := l.report(t, "nothing moves"); *timed {
+		assert.Less(t, joining, 5*normal, "99th percentile while a store joins")
+		assert.Less(t, replacing, 5*normal, "99th percentile while a store is replaced")
+	}
 	l.end()
 	assert.NoError(t, l.scheduler.RemoveStore(step(t), 1), "it has no replicas")
 }
@@ -75,6 +83,7 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 		return len(r.Peers) == 5 && max(inZone["a"], inZone["b"], inZone["c"]) == 2
 	})
 	l.report(t, "three zones")
+	killed := time.Now()
 	for id, zone := range zones {
 		if zone == "a" {
 			require.NoError(t, c.Kill(id))
@@ -83,6 +92,10 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 	kv := connect(t, c.SchedulerAddr())
 	for i := range l.regions {
 		l.call(t, kv, loadKey(i), []byte("after the failure"))
+	}
+	t.Logf("all regions were written after %v", time.Since(killed))
+	if *timed {
+		assert.Less(t, time.Since(killed), 10*time.Second)
 	}
 	l.end()
 	l.report(t, "a zone is killed")
@@ -194,7 +207,7 @@ func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 }
 
 // report waits until there were as many calls as regions since the last report, and logs their times.
-func (l *load) report(t *testing.T, what string) {
+func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		l.mu.Lock()
@@ -207,5 +220,7 @@ func (l *load) report(t *testing.T, what string) {
 	n := len(l.took)
 	t.Logf("%s: %d writes and reads, median %v, 99 %% %v, slowest %v; %d of unknown outcome",
 		what, n, l.took[n/2], l.took[n*99/100], l.took[n-1], l.unknown)
+	p99 = l.took[n*99/100]
 	l.took, l.unknown = nil, 0
+	return p99
 }

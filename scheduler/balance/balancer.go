@@ -42,6 +42,7 @@ type Balancer struct {
 	next    []byte               // where the next patrol begins
 	nextHot int                  // the same among the hot regions
 	targets map[uint64]uint64    // the source of a merge, by its target
+	small   []uint64             // regions that wait until fewer merges run
 
 	groups map[string]map[uint64]bool // regions that were scattered, by group
 
@@ -121,7 +122,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 		}
 		b.nextHot++
 	}
-	return started
+	return append(started, b.resumeMerges(c, all, now)...)
 }
 
 // nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions that were merged.
@@ -143,7 +144,7 @@ func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	if o := all.followPolicy(r); o != nil { // first, because it takes only a moment
 		return o
 	}
-	if o := all.check(r, settled); o != nil && !all.wouldBeUndone(r, o) {
+	if o := all.checkCandidates(r, settled); o != nil && !all.isWasteful(r, o) {
 		return o
 	}
 	return b.checkMerge(c, all, r, now)

@@ -11,14 +11,16 @@
 //	   │                   remove the peer on store 1                         │
 //	   └────────────────────────── heartbeat ◄────────────────────────────────┘
 //
-// What is better? Placements are compared by three numbers, in this order:
+// What is better? Placements are compared by four numbers, in this order:
 //
 //  1. the replicas that are missing, or on lost stores: those that are offline, or down for DownAfter
 //  2. the pairs of replicas that share a failure domain, by the labels of their stores
-//  3. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally full
+//  3. the sum, over all stores, of heat², which is smallest when hot regions are spread evenly; writes count before reads (hot.go)
+//  4. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally full
 //
 // Each move lowers one number and raises none before it. So while no store or region changes, no sequence of moves leads back to an earlier
-// placement, and the moves come to an end. Leaders are balanced in the same way, by their number.
+// placement, and the moves come to an end. Leaders are balanced in the same way, by their number, unless an administrator evicts them from a
+// store or grants them to one (leaders.go). Small neighbours move to the same stores and merge (merge.go).
 //
 // Invariants:
 //
@@ -36,5 +38,5 @@
 //
 // Clients can ask to scatter regions: then these are spread evenly among themselves.
 //
-// The package has no clock, lock, randomness or I/O. Times are milliseconds since 1970. It leaves out hot regions and merges.
+// The package has no clock, lock, randomness or I/O. Times are milliseconds since 1970. Command scheduler/sim runs it with a thousand stores.
 package balance

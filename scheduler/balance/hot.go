@@ -85,23 +85,3 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 func (all *stores) canReplace(from, to *store, peers []*store) bool {
 	return to.adding < all.addLimit && !slices.Contains(peers, to) && shared(to, from, peers) <= shared(from, from, peers)
 }
-
-// wouldBeUndone reports whether an operator only evens out bytes or leaders, at the cost of something more important: even heat, or a leader
-// policy.
-func (all *stores) wouldBeUndone(r *cluster.RegionInfo, o *Operator) bool {
-	byKind := map[StepKind]*store{}
-	for _, step := range o.Steps {
-		byKind[step.Kind] = all.get(step.Store)
-	}
-	heat, peers := all.heat[r.Region.ID], all.peersOf(r)
-	if from, to := byKind[Remove], byKind[AddLearner]; from != nil || to != nil {
-		if from == nil || to == nil || from.lost || shared(to, from, peers) < shared(from, from, peers) {
-			return false // a repair
-		}
-		if overheats(from.heat.Write, to.heat.Write, heat.Write) {
-			return true
-		}
-	}
-	from, to := all.get(r.Leader.StoreID), byKind[TransferLeader]
-	return to != nil && (to.policy < from.policy || overheats(from.heat.Read, to.heat.Read, heat.Read))
-}

@@ -17,7 +17,13 @@ const (
 
 // checkMerge returns an operator that merges a region into a neighbour, or nil. Of two neighbours it takes the one that needs fewer steps.
 func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) (best *Operator) {
-	if len(b.targets) >= mergeLimit || !b.mayMerge(all, r, now) {
+	if !b.mayMerge(all, r, now) {
+		return nil
+	}
+	if len(b.targets) >= mergeLimit {
+		if len(b.small) < patrolRegions {
+			b.small = append(b.small, r.Region.ID)
+		}
 		return nil
 	}
 	var neighbours []cluster.RegionInfo
@@ -37,6 +43,17 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 		}
 	}
 	return best
+}
+
+// resumeMerges starts the merges that had to wait for others. The empty regions of a deleted table lie side by side: otherwise only a few of them
+// would merge each time the patrol passes by.
+func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
+	for ; len(b.small) > 0 && len(b.targets) < mergeLimit; b.small = b.small[1:] {
+		if r, known := c.RegionByID(b.small[0]); known {
+			started = b.start(started, all, &r, b.checkMerge(c, all, &r, now), now)
+		}
+	}
+	return started
 }
 
 // mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may be meant for data that has yet to come, and a

@@ -226,3 +226,13 @@ func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 		}
 	}
 }
+
+func TestMergesContinueWhileThePatrolIsElsewhere(t *testing.T) {
+	s := simulation{balancetest.New(test{t}, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "", "", "")}
+	s.AddRegions(3000, 3) // three patrols
+	s.shrink(s.Regions()[:100]...)
+	for range 6 {
+		s.Step()
+	}
+	assert.Equal(t, 3000-3*8, s.View.RegionCount(), "eight merges in each patrol of the second round")
+}

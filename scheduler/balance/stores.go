@@ -40,10 +40,14 @@ type stores struct {
 	replicas, addLimit int
 	byID               map[uint64]*store
 	accepting          []*store // ascending by id
+	saturated          []*store // those of them that receive addLimit replicas
 
 	hasPolicy bool                    // leaders are evicted from a store, or granted to one
 	hot       []cluster.HotRegion     // the hottest first
 	heat      map[uint64]cluster.Heat // the same, by region
+
+	byLoad     []*store // accepting, as findCandidates has last sorted it
+	candidates []*store // the emptiest first; nil after a load has changed
 }
 
 // survey returns the stores with the load that the running operators leave.
@@ -119,24 +123,29 @@ func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 
 // get returns a store. One that is not a member, as when the scheduler has lost its data, keeps its replicas.
 func (all *stores) get(id uint64) *store {
-	if all.byID[id] == nil {
-		all.byID[id] = &store{id: id, capacity: unknownCapacity}
+	s := all.byID[id]
+	if s == nil {
+		s = &store{id: id, capacity: unknownCapacity}
+		all.byID[id] = s
 	}
-	return all.byID[id]
+	return s
 }
 
 // fullestFirst sorts regions by the load of the fullest store that has a replica. If they are checked in this order, no store gives away more
 // than its share.
 func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionInfo {
-	sorted, loads := make([]*cluster.RegionInfo, len(regions)), make(map[*cluster.RegionInfo]float64, len(regions))
+	order, loads := make([]int, len(regions)), make([]float64, len(regions))
 	for i := range regions {
-		r := &regions[i]
-		sorted[i] = r
-		for _, p := range r.Region.Peers {
-			loads[r] = max(loads[r], all.get(p.StoreID).load())
+		order[i] = i
+		for _, p := range regions[i].Region.Peers {
+			loads[i] = max(loads[i], all.get(p.StoreID).load())
 		}
 	}
-	slices.SortStableFunc(sorted, func(a, b *cluster.RegionInfo) int { return cmp.Compare(loads[b], loads[a]) })
+	slices.SortFunc(order, func(a, b int) int { return cmp.Or(cmp.Compare(loads[b], loads[a]), a-b) })
+	sorted := make([]*cluster.RegionInfo, len(regions))
+	for i, j := range order {
+		sorted[i] = &regions[j]
+	}
 	return sorted
 }
 
@@ -144,11 +153,16 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 	leader, heat := all.get(r.Leader.StoreID), all.heat[r.Region.ID]
 	for _, step := range steps {
+		if step.Kind == AddLearner || step.Kind == Remove {
+			all.candidates = nil
+		}
 		s := all.get(step.Store)
 		_, has := r.Region.PeerOn(step.Store)
 		switch {
 		case step.Kind == AddLearner:
-			s.adding++
+			if s.adding++; s.adding == all.addLimit && s.accepts {
+				all.saturated = append(all.saturated, s)
+			}
 			if !has {
 				s.bytes += cost(r)
 				s.heat.Write += heat.Write

@@ -5,7 +5,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 )
@@ -172,9 +171,10 @@ func (c *Cluster) Store(id uint64) (StoreInfo, error) {
 
 // Stores returns all stores, including tombstones, in ascending order of ids.
 func (c *Cluster) Stores() []StoreInfo {
-	all := slices.SortedFunc(maps.Values(c.stores), func(a, b StoreInfo) int { return cmp.Compare(a.Store.ID, b.Store.ID) })
-	for i := range all {
-		all[i].Load = c.regions.loads[all[i].Store.ID]
+	all := make([]StoreInfo, len(c.meta.Stores))
+	for i, s := range c.meta.Stores {
+		all[i] = c.stores[s.ID]
+		all[i].Load = c.regions.loads[s.ID]
 	}
 	return all
 }

@@ -78,12 +78,12 @@ func (s *Simulation) NewID() uint64 {
 	return s.lastID
 }
 
-// Join adds a store. Its location is the value of the label zone.
-func (s *Simulation) Join(zone string, capacity uint64) (id uint64) {
+// Join adds a store. Its location is the value of the label zone, and any more labels.
+func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (id uint64) {
 	id = s.NewID()
 	s.Logf("store %d joins, in zone %q", id, zone)
 	s.capacity[id] = capacity
-	s.put(cluster.Store{ID: id, Address: fmt.Sprintf("store-%d:1", id), Labels: []cluster.Label{{Key: "zone", Value: zone}}})
+	s.put(cluster.Store{ID: id, Address: fmt.Sprintf("store-%d:1", id), Labels: append([]cluster.Label{{Key: "zone", Value: zone}}, more...)})
 	s.ReportStores()
 	return id
 }

@@ -1,0 +1,71 @@
+// Candidates: of a thousand stores, only a few dozen can be the best target for any replica. A patrol compares only those.
+//
+// The best target shares least of its location with the region's replicas, and of such stores it is the emptiest. Rank the zones by their
+// emptiest store, and likewise the racks of each zone and the stores of each rack. A store can only be the best if the region has a replica in each
+// zone, rack and store that ranks before its own. So the sum of its ranks is at most the number of replicas.
+
+package balance
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"tinykv/scheduler/cluster"
+)
+
+// fewStores is the number of stores up to which all are compared.
+const fewStores = 16
+
+// domain is the cluster, a zone, a rack or the like.
+type domain struct {
+	rank   int // added to those of the domains around it
+	ranked int // its parts or stores so far
+	parts  map[string]*domain
+}
+
+// rankNext returns the sum of the ranks of the next fuller store. It stops counting above limit.
+func (d *domain) rankNext(location []string, limit int) int {
+	if len(location) > 0 && d.parts[location[0]] != nil {
+		return d.parts[location[0]].rankNext(location[1:], limit)
+	}
+	rank := d.rank + d.ranked
+	d.ranked++
+	if len(location) == 0 || rank > limit {
+		return rank
+	}
+	d.parts[location[0]] = &domain{rank: rank, parts: map[string]*domain{}}
+	return d.rankNext(location, limit)
+}
+
+// checkCandidates is check, with only those stores as targets that can be the best.
+func (all *stores) checkCandidates(r *cluster.RegionInfo, settled bool) *Operator {
+	if len(all.accepting) <= fewStores || len(r.Region.Peers) != all.replicas {
+		return all.check(r, settled)
+	}
+	if all.candidates == nil {
+		all.findCandidates()
+	}
+	few, peers := *all, all.peersOf(r)
+	few.accepting = all.candidates
+	if !slices.ContainsFunc(peers, func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }) { // only an emptier store is better
+		few.accepting = few.accepting[:sort.Search(len(few.accepting), func(i int) bool {
+			return !slices.ContainsFunc(peers, func(s *store) bool { return s.load() > few.accepting[i].load()*(1+tolerance) })
+		})]
+	}
+	return few.check(r, settled)
+}
+
+func (all *stores) findCandidates() {
+	if all.byLoad == nil {
+		all.byLoad = slices.Clone(all.accepting)
+	}
+	slices.SortFunc(all.byLoad, func(a, b *store) int { return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.id, b.id)) })
+	root := domain{parts: map[string]*domain{}}
+	all.candidates = []*store{}
+	for _, s := range all.byLoad {
+		if s.adding < all.addLimit && root.rankNext(s.location, all.replicas) <= all.replicas {
+			all.candidates = append(all.candidates, s)
+		}
+	}
+}

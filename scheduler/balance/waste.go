@@ -1,0 +1,37 @@
+// Wasted work: operators that another one would have to correct.
+
+package balance
+
+import (
+	"slices"
+
+	"tinykv/scheduler/cluster"
+)
+
+// isWasteful reports whether an operator of check should not start:
+//
+//   - Its replica would soon move on to a better store, which receives enough replicas at present. A repair waits for a better location, but
+//     not for an emptier disk.
+//   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a leader policy.
+func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
+	var byKind [Merge + 1]*store
+	for _, step := range o.Steps {
+		if !step.changed(r) {
+			byKind[step.Kind] = all.get(step.Store)
+		}
+	}
+	from, to, next := byKind[Remove], byKind[AddLearner], byKind[TransferLeader]
+	leader, peers, heat := all.get(r.Leader.StoreID), all.peersOf(r), all.heat[r.Region.ID]
+	misplacesLeader := next != nil && (next.policy < leader.policy || overheats(leader.heat.Read, next.heat.Read, heat.Read))
+	if to == nil {
+		return from == nil && misplacesLeader
+	}
+	crowding := shared(to, from, peers)
+	repairs := from == nil || from.lost || crowding < shared(from, from, peers)
+	for _, s := range all.saturated {
+		if c := shared(s, from, peers); !slices.Contains(peers, s) && (c < crowding || c == crowding && !repairs && staysFuller(to, s, 0)) {
+			return true
+		}
+	}
+	return !repairs && (misplacesLeader || overheats(from.heat.Write, to.heat.Write, heat.Write))
+}

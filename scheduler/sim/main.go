@@ -1,0 +1,71 @@
+// Flags and output.
+
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"time"
+)
+
+func main() {
+	isFull := flag.Bool("full", false, "simulate 1,000 stores and 100,000 regions for two days; it takes minutes")
+	seed := flag.Uint64("seed", 1, "of all random choices")
+	svg := flag.String("svg", "", "draw the curves into this `file`")
+	flag.Parse()
+	size := small
+	if *isFull {
+		size = full
+	}
+	r := newRun(exitOnFailure{}, size, *seed)
+	err := r.play(os.Stdout)
+	if *isFull {
+		r.printCosts(os.Stdout)
+	}
+	if *svg != "" {
+		err = errors.Join(err, os.WriteFile(*svg, r.draw(), 0o644))
+	}
+	r.Must("the simulation has failed", err)
+}
+
+// exitOnFailure is the balancetest.Test of the command.
+type exitOnFailure struct{}
+
+func (exitOnFailure) Logf(string, ...any) {}
+
+func (e exitOnFailure) Broken(invariant, want, got string) {
+	e.Must("the invariant "+invariant+" is broken", fmt.Errorf("want: %s, got: %s", want, got))
+}
+
+func (exitOnFailure) Must(operation string, err error) {
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "sim: %s: %v\n", operation, err)
+		os.Exit(1)
+	}
+}
+
+// printCosts measures the live heap, which includes the simulation's own records, a heartbeat of each region in random order, and patrols.
+func (r *run) printCosts(out io.Writer) {
+	var memory runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&memory)
+	regions := r.Regions()
+	r.Random.Shuffle(len(regions), func(i, j int) { regions[i], regions[j] = regions[j], regions[i] })
+	begun := time.Now()
+	for _, info := range regions {
+		r.Report(info)
+		r.Balancer.Order(r.View, info.Region.ID, r.Now)
+	}
+	heartbeat := time.Since(begun) / time.Duration(len(regions))
+	const patrols = 100
+	begun = time.Now()
+	for range patrols {
+		r.Balancer.Patrol(r.View, r.Now)
+	}
+	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n", memory.HeapAlloc/uint64(len(regions)), heartbeat,
+		(time.Since(begun) / patrols).Round(10*time.Microsecond))
+}

@@ -1,0 +1,86 @@
+// The samples of a run as an SVG picture: charts above each other, with one time axis.
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+)
+
+// The layout, in pixels.
+const (
+	left, width             = 60, 720
+	top, height, chartSpace = 90, 100, 150
+)
+
+var colors = []string{"#0072b2", "#d55e00"}
+
+type curve struct {
+	name  string
+	value func(sample) float64
+}
+
+type chart struct {
+	title  string
+	curves []curve
+}
+
+var charts = []chart{
+	{"GiB per store", []curve{{"fullest", func(s sample) float64 { return s.fullest }}, {"emptiest", func(s sample) float64 { return s.emptiest }}}},
+	{"Replicas on dead or drained stores", []curve{{"", func(s sample) float64 { return s.stranded }}}},
+	{"MiB/s of the hottest store", []curve{
+		{"reads", func(s sample) float64 { return s.reads }}, {"writes", func(s sample) float64 { return s.writes }},
+	}},
+	{"Work so far", []curve{
+		{"replicas moved", func(s sample) float64 { return s.moves }}, {"leaders transferred", func(s sample) float64 { return s.transfers }},
+	}},
+}
+
+func (r *run) draw() []byte {
+	var b bytes.Buffer
+	bottom, title := top+(len(charts)-1)*chartSpace+height, fmt.Sprintf("%d stores and %d regions", r.stores, r.regions)
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 800 %d" font-family="sans-serif" font-size="12" fill="#333">
+<title>%s</title>
+<rect width="800" height="%[1]d" fill="#fff"/><text x="%[3]d" y="22" font-size="15" font-weight="bold">%[2]s</text>
+`, bottom+35, title, left)
+	for i, e := range events {
+		x, minutes := left+i*width/len(events), i*int(r.phase.Minutes())
+		if i%2 == 0 {
+			fmt.Fprintf(&b, `<rect x="%d" y="34" width="%d" height="%d" fill="#f3f3f3"/>`, x, width/len(events), bottom-34)
+		}
+		fmt.Fprintf(&b, `<text x="%d" y="50">%s</text><text x="%d" y="%d" text-anchor="middle">%d:%02d h</text>`+"\n",
+			x+4, e.name, x, bottom+20, minutes/60, minutes%60)
+	}
+	for i, c := range charts {
+		r.drawChart(&b, c, top+i*chartSpace)
+	}
+	b.WriteString("</svg>\n")
+	return b.Bytes()
+}
+
+func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
+	limit := 1.0
+	fmt.Fprintf(b, `<text x="%d" y="%d"><tspan font-weight="bold">%s</tspan>`, left+4, y-8, c.title)
+	for i, curve := range c.curves {
+		fmt.Fprintf(b, `<tspan dx="16" fill="%s">%s</tspan>`, colors[i], curve.name)
+		for _, s := range r.samples {
+			limit = max(limit, curve.value(s))
+		}
+	}
+	b.WriteString("</text>\n")
+	unit := math.Pow10(int(math.Log10(limit)))
+	limit = unit * math.Ceil(limit/unit)
+	for i := range 3 {
+		at := y + height - i*height/2
+		fmt.Fprintf(b, `<path d="M%d %d h%d" stroke="#ddd"/><text x="%d" y="%d" text-anchor="end">%g</text>`+"\n",
+			left, at, width, left-6, at+4, limit*float64(i)/2)
+	}
+	for i, curve := range c.curves {
+		fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="2" points="`, colors[i])
+		for _, s := range r.samples {
+			fmt.Fprintf(b, "%.1f,%.1f ", left+width*s.hours/r.elapsed().Hours(), float64(y+height)-height*curve.value(s)/limit)
+		}
+		b.WriteString("\"/>\n")
+	}
+}

@@ -1,0 +1,141 @@
+// The scenario: a cluster, its load, and the events.
+
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+const (
+	zones    = 4
+	replicas = 3
+)
+
+type size struct {
+	stores, storesPerRack, regions int
+	phase                          time.Duration // from one event to the next
+}
+
+var (
+	small = size{stores: 24, storesPerRack: 2, regions: 480, phase: 40 * time.Minute}
+	full  = size{stores: 1000, storesPerRack: 25, regions: 100_000, phase: 8 * time.Hour}
+)
+
+// event changes the cluster. It returns the minimal number of moves that the change needs, or 0 if that is unknown.
+type event struct {
+	name  string
+	apply func(r *run) (minimal int)
+}
+
+var events = []event{
+	{"regions get hot", (*run).heatStore},
+	{"a store dies", func(r *run) int { return r.kill(2) }},
+	{"a tenth more join", (*run).grow},
+	{"a rack fails", (*run).failRack},
+	{"a store is drained", func(r *run) int { r.Drain(4); return r.replicasOn(4) }},
+	{"a table is deleted", (*run).deleteTable},
+}
+
+// addStores adds stores to the zones in turn, and fills one rack after the other.
+func (r *run) addStores(count int) {
+	for range count {
+		i := len(r.zone)
+		rack := cluster.Label{Key: "rack", Value: fmt.Sprint(i / zones / r.storesPerRack)}
+		r.zone[r.Join(fmt.Sprint(i%zones), 1<<40, rack)] = i % zones
+	}
+}
+
+// addRegions gives each store the same number of replicas, of random regions.
+func (r *run) addRegions() {
+	var next [zones][]int // the stores of each zone that have not had their turn
+	var start []byte
+	for i := range r.regions {
+		created := region.Region{ID: r.NewID(), Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{Start: start}}
+		if i < r.regions-1 {
+			created.Range.End = fmt.Appendf(nil, "table-0001-row-%012d", i)
+		}
+		for j := range replicas {
+			zone := (i + j) % zones
+			if len(next[zone]) == 0 {
+				next[zone] = r.Random.Perm(r.stores / zones)
+			}
+			created.Peers = append(created.Peers, region.Peer{ID: r.NewID(), StoreID: uint64(1 + zone + zones*next[zone][0])})
+			next[zone] = next[zone][1:]
+		}
+		r.Report(cluster.RegionInfo{Region: created, Leader: created.Peers[0], Term: 1, ApproximateSize: 64<<20 + r.Random.Uint64N(64<<20)})
+		start = slices.Clone(created.Range.End)
+	}
+}
+
+// heatStore makes the regions hot that the first store leads.
+func (r *run) heatStore() int {
+	for _, info := range r.Regions() {
+		if info.Leader.StoreID == 1 {
+			r.hot = append(r.hot, info.Region.ID)
+		}
+	}
+	return 0
+}
+
+// reportLoad sends the heartbeats of ten seconds. Hot regions are read or written, more by day than by night. Each region reports once an hour,
+// with a size that has changed by up to a percent.
+func (r *run) reportLoad() {
+	daily := 1 + math.Sin(2*math.Pi*r.elapsed().Hours()/24)/2
+	for i, id := range r.hot {
+		info, _ := r.View.RegionByID(id)
+		rate := cluster.Rate{Bytes: uint64((1 << 20) * daily * (0.9 + 0.2*r.Random.Float64()))}
+		if info.Flow = (cluster.Flow{Measured: true}); i%2 == 0 {
+			info.Flow.Read = rate
+		} else {
+			info.Flow.Written = rate
+		}
+		r.Report(info)
+	}
+	for _, info := range r.View.ScanRegions(region.Range{Start: r.nextReport}, r.regions/360) {
+		percent := info.ApproximateSize / 100
+		info.ApproximateSize = info.ApproximateSize - percent + r.Random.Uint64N(2*percent+1)
+		r.Report(info)
+		r.nextReport = info.Region.Range.End
+	}
+}
+
+func (r *run) replicasOn(store uint64) int {
+	info, err := r.View.Store(store)
+	r.Must("Store", err)
+	return info.Load.Replicas
+}
+
+func (r *run) kill(store uint64) (lost int) {
+	r.Kill(store)
+	return r.replicasOn(store)
+}
+
+// grow adds stores. Each needs an equal share of the replicas.
+func (r *run) grow() int {
+	added := r.stores / 10
+	r.addStores(added)
+	return replicas * r.regions * added / (len(r.zone) - len(r.Dead))
+}
+
+// failRack kills the first rack of the third zone.
+func (r *run) failRack() (lost int) {
+	for i := range r.storesPerRack {
+		lost += r.kill(uint64(3 + zones*i))
+	}
+	return lost
+}
+
+// deleteTable empties the first fiftieth of the regions.
+func (r *run) deleteTable() int {
+	for _, info := range r.View.ScanRegions(region.Range{}, r.regions/50) {
+		info.ApproximateSize = 0
+		r.Report(info)
+	}
+	return 0
+}
