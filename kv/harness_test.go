@@ -90,7 +90,8 @@ func newCluster(t *testing.T, flags ...string) *play.Cluster {
 func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	t.Helper()
 	c, err := play.Start(step(t), play.Config{
-		Dir: dir, Stores: 3, Program: program, TickInterval: 20 * time.Millisecond, Flags: flags,
+		Dir: dir, Stores: 3, Program: program, TickInterval: 20 * time.Millisecond,
+		Flags: append([]string{"--region-split-qps", "0"}, flags...), // the regions must not depend on the speed of the machine
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

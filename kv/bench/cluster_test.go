@@ -68,7 +68,7 @@ func startCluster(b *testing.B, reads string) *play.Cluster {
 	defer cancel()
 	c, err := play.Start(ctx, play.Config{
 		Dir: b.TempDir(), Stores: 3, Program: play.Program{Command: []string{binary}}, TickInterval: 100 * time.Millisecond,
-		Flags: []string{"--log-level", "error", "--reads", reads},
+		Flags: []string{"--log-level", "error", "--reads", reads, "--region-split-qps", "0"}, // each benchmark chooses its regions
 	})
 	if err != nil {
 		b.Fatal(err)
