@@ -38,7 +38,7 @@ check: ## format, vet and staticcheck alone
 unit: ## the tests of this module alone
 	@[ "$$($(GO) env CGO_ENABLED)" = 1 ] || \
 	echo "there is no C compiler: the tests of the badger engine and of stage 1a are skipped"
-	$(GO) test -timeout 40m ./...
+	$(GO) test -vet=off -timeout 40m ./...
 
 race: ## the tests of the packages that have goroutines, under the race detector
 	$(GO) test -race -timeout 40m $$($(GO) list ./kv/... ./scheduler/... | grep -vE '$(PURE)')
@@ -107,8 +107,9 @@ shrink: ## check that the seeded failures of mutants shrink, and that a run is d
 variants: labs ## run correct programs of another design against the graded tests: make variants [STAGE=1a]
 	@$(LABS) variants $(STAGE)
 
-proof: labs ## check the course: the tests fail on stubs and pass on the reference
+proof: labs ## check the course: the tests fail on stubs and pass on the reference, and all pages of the book fit a phone
 	@$(LABS) proof $(STAGE)
+	$(if $(STAGE),,$(GO) test -count=1 -run '^TestPagesFit' ./labs/book -all)
 
 book: labs ## read the guide and the handouts in a browser: make book [EXPORT=site]
 	@$(LABS) book $(if $(EXPORT),--export '$(EXPORT)')

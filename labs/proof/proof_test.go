@@ -18,14 +18,14 @@ import (
 	"tinykv/labs/workspace"
 )
 
-// These checks run no tests. make proof runs all checks.
+// These checks are the quick ones. make proof runs all checks.
 func TestTheCourseIsSound(t *testing.T) {
 	here, err := workspace.Find(".")
 	require.NoError(t, err)
 	reference, err := here.Reference()
 	require.NoError(t, err)
 	problems, err := Run(t.Context(), Options{
-		Reference: reference, Table: course.Stages(), Logf: t.Logf, Only: []string{"table", "handout", "corpus", "secret"},
+		Reference: reference, Table: course.Stages(), Logf: t.Logf, Only: []string{"table", "handout", "corpus"},
 	})
 	require.NoError(t, err)
 	assert.Empty(t, problems)
