@@ -37,7 +37,7 @@ A variant that is rejected shows a test that demands more than the contract.`))
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
 	var only, jsonFile string
 	var jobs int
-	var every, mechanical bool
+	var every, mechanical, survivors bool
 	command := &cobra.Command{
 		Use: name + " [STAGE...]", Short: short, Long: long,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,7 +50,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 					name)
 			}
 			run := corpusRun{cmd: cmd, root: here.Root, kind: kind, only: only, jobs: jobs, allTests: every, mechanical: mechanical,
-				killers: readKillers(here.Root)}
+				survivors: survivors, killers: readKillers(here.Root)}
 			results, err := run.all(stages)
 			if err != nil {
 				return err
@@ -71,6 +71,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 	if kind == mutant.Mutants {
 		command.Flags().BoolVar(&mechanical, "mechanical", false,
 			"instead of the corpus, run small mechanical changes of each function of the stage, or of the one that --name names")
+		command.Flags().BoolVar(&survivors, "survivors", false, "run only the mutants that are neither excused nor killed in their last run")
 	}
 	command.Flags().IntVar(&jobs, "jobs", 2, "programs to build and test at a time")
 	command.Flags().StringVar(&jsonFile, "json", "", "write the results to this `file`")
@@ -88,6 +89,7 @@ type corpusRun struct {
 	killers  killers
 
 	mechanical bool
+	survivors  bool
 }
 
 func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
@@ -97,6 +99,8 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		entries, err := mutant.Load(c.root, c.kind, s)
 		if c.mechanical {
 			entries, err = mutant.Mechanical(c.root, s)
+			// Each clause needs a direct test: a failed seed says little about the mistake.
+			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Seeded })
 		}
 		if err != nil {
 			return nil, err
@@ -107,6 +111,9 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			})
 		}
 		found = found || len(entries) > 0
+		if c.survivors {
+			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool { return e.Survives != "" || c.killers.of(e) != "" })
+		}
 		results, err := c.stage(s, entries)
 		if err != nil {
 			return nil, err
@@ -182,6 +189,8 @@ func (k killers) of(e mutant.Entry) string { return k[e.Stage+" "+e.Name] }
 func (k killers) note(r mutant.Result) {
 	if r.Outcome != "" && r.Outcome != grade.NotRun {
 		k[r.Entry.Stage+" "+r.Entry.Name] = r.Test
+	} else {
+		delete(k, r.Entry.Stage+" "+r.Entry.Name)
 	}
 }
 

@@ -86,7 +86,7 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results}
+	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results, order: newTestOrder()}
 	for i, e := range opts.Entries {
 		if r.changes[i], err = overlay.Apply(tree, e.Edits); err != nil {
 			r.results[i].Status, r.results[i].Message = Broken, err.Error()
@@ -119,6 +119,7 @@ type run struct {
 	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
 	inCommon map[int]bool
 	traceDir string // see grade.Options
+	order    *testOrder
 }
 
 // each calls do for every entry, Jobs at a time, and returns the first error.
@@ -176,10 +177,12 @@ func (r *run) checkReference(ctx context.Context) error {
 	group.SetLimit(r.Jobs)
 	for _, t := range r.Stage.Tests {
 		group.Go(func() error {
-			if result := r.common.Run(ctx, t); result.Outcome != grade.Passed && ctx.Err() == nil {
+			result := r.common.Run(ctx, t)
+			if result.Outcome != grade.Passed && ctx.Err() == nil {
 				return fmt.Errorf("the reference fails %s of stage %s (%s), so mutants can't be tested",
 					t.Name, r.Stage.ID, result.Message)
 			}
+			r.order.passed(t.Name, result.Duration)
 			return nil
 		})
 	}
@@ -220,6 +223,9 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 		last = r.LastKill(result.Entry)
 	}
 	order := slices.Clone(r.Stage.Tests)
+	if result.Entry.mechanical { // the others report the failure that a learner sees first
+		r.order.sort(order)
+	}
 	slices.SortStableFunc(order, func(a, b course.Test) int { return first(b, last) - first(a, last) })
 	for _, t := range order {
 		got := tests.Run(ctx, t)
@@ -227,10 +233,12 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 		case got.Outcome == grade.NotRun:
 			return
 		case got.Outcome == grade.Passed:
+			r.order.passed(t.Name, got.Duration)
 		case result.Test != "":
 			result.Others = append(result.Others, t.Name)
 		default:
 			result.Status, result.Test, result.Outcome, result.Message = bad, t.Name, got.Outcome, got.Message
+			r.order.killed(t.Name)
 			if !r.All {
 				return
 			}

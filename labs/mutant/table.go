@@ -15,7 +15,7 @@ import (
 // Table writes the results, and below them what is wrong with those that are not good.
 func Table(w io.Writer, results []Result) error {
 	if len(results) == 0 {
-		_, err := fmt.Fprintln(w, "the corpus is empty")
+		_, err := fmt.Fprintln(w, "there is nothing to run")
 		return err
 	}
 	renderer := lipgloss.NewRenderer(w)

@@ -1,0 +1,51 @@
+// The order of the tests for a mechanical mutant. It decides how long a run takes, not which mutants survive.
+
+package mutant
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"tinykv/labs/course"
+)
+
+// killWeight is how much more likely than another test the killer of a mutant is to kill the next one. Consecutive
+// mutants change the same function.
+const killWeight = 16
+
+// testOrder puts short tests first, and those that have killed recently. Its methods may be called from several
+// goroutines.
+type testOrder struct {
+	mu        sync.Mutex
+	durations map[string]time.Duration // by test: its shortest run that passed
+	kills     map[string]float64       // by test: killWeight for each kill, a quarter less with each later one
+}
+
+func newTestOrder() *testOrder {
+	return &testOrder{durations: map[string]time.Duration{}, kills: map[string]float64{}}
+}
+
+func (o *testOrder) passed(test string, d time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.durations[test] = min(d, cmp.Or(o.durations[test], d))
+}
+
+func (o *testOrder) killed(test string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for name := range o.kills {
+		o.kills[name] *= 0.75
+	}
+	o.kills[test] += killWeight
+}
+
+// sort sorts the tests by their expected time for a kill.
+func (o *testOrder) sort(tests []course.Test) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	cost := func(t course.Test) float64 { return o.durations[t.Name].Seconds() / (1 + o.kills[t.Name]) }
+	slices.SortStableFunc(tests, func(a, b course.Test) int { return cmp.Compare(cost(a), cost(b)) })
+}
