@@ -95,6 +95,7 @@ type Engine struct {
 	OpenIterators int
 
 	FailSnapshot error // Snapshot returns it, unless nil
+	FailIterator error // Iterator returns it, unless nil
 	FailRead     error // Get returns it, and iterators stop with it, unless nil
 }
 
@@ -125,6 +126,9 @@ func (s *engineSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 }
 
 func (s *engineSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
+	if s.e.FailIterator != nil {
+		return nil, s.e.FailIterator
+	}
 	it, err := s.Snapshot.Iterator(cf, opts)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftlog"
 	"tinykv/kv/replica"
 	"tinykv/kv/snapshot"
 	"tinykv/kv/store"
@@ -151,6 +152,17 @@ func (s *Store) startInstall(j *Job, e *store.Install) {
 		s.Cluster.Logf("store %d ends the installation: %s", s.ID, formatResult(err))
 		s.Deliver(store.InstallEnded{RegionID: e.RegionID, File: e.File, Err: err})
 	}
+}
+
+// SnapshotHeader returns the header of a snapshot of region 1 at a position, between the bootstrapped peers on two stores. The
+// sender leads in the term of that position.
+func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.Header {
+	h := snapshot.Header{ClusterID: ClusterID, RegionID: 1, From: Peer(1, from), To: Peer(1, to), Region: c.Region(1),
+		Position: at, Term: at.Term}
+	for _, p := range h.Region.Peers {
+		h.ConfState.Voters = append(h.ConfState.Voters, p.ID)
+	}
+	return h
 }
 
 // ReceiveSnapshot writes a snapshot with these pairs into a file of the store, as if another store had sent it, and delivers

@@ -5,6 +5,7 @@ package stage1a_test
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -386,4 +387,16 @@ func TestSnapshotClosesItsIterators(t *testing.T) {
 		w.it.Close()
 	}
 	h.close() // must not wait
+}
+
+// Badger keeps every version that an open transaction may read. That shows only after many compactions, so the test looks at the
+// transaction itself.
+func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
+	h := open(t, snapshotHoldsEngine)
+	s := h.snapshot()
+	txn := reflect.ValueOf(s.s).Elem().FieldByName("txn").Elem()
+	s.close()
+	if !txn.FieldByName("discarded").Bool() {
+		h.fail("the snapshot's transaction is discarded", "it is still open, so badger can never delete old versions")
+	}
 }

@@ -28,8 +28,9 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 		c.Broken("one new entry", n.Describe())
 	}
 	for _, to := range []uint64{2, 3, 4} {
-		if len(find(ms, raft.MsgApp, to)) == 0 {
-			c.Broken(fmt.Sprintf("a MsgApp to member %d, with which it learns the leader and the entry", to), format(ms))
+		if apps := find(ms, raft.MsgApp, to); len(apps) == 0 || apps[0].Index != 2 || len(apps[0].Entries) != 1 {
+			c.Broken(fmt.Sprintf("the first MsgApp to member %d has exactly the entry 3/2", to), format(ms),
+				"a new progress starts after the last entry that the log has at that moment")
 		}
 	}
 }

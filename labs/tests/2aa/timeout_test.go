@@ -144,3 +144,15 @@ func TestLeaderDoesNotCampaign(t *testing.T) {
 		n.MustBe(raft.StateLeader, term)
 	}
 }
+
+func TestGrantedPreVoteKeepsElectionTimer(t *testing.T) {
+	c := newCluster(t, preVote)
+	n := c.StartEmpty(1, votersUpTo(3))
+	for range 19 {
+		if len(find(n.TickN(1), raft.MsgPreVote)) > 0 {
+			return
+		}
+		c.Check(grantsVote(n, raft.MsgPreVote, 3, 1, 0, 0), "a pre-vote for node 3", "refused")
+	}
+	c.Broken("a campaign within 19 ticks: a granted pre-vote doesn't restart the election timer", "no campaign")
+}

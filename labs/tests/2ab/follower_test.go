@@ -289,3 +289,17 @@ func TestRejectionRepeatsRound(t *testing.T) {
 		c.Broken("a rejection with Context 9, like the append", fmt.Sprintf("%s, Context %d", format([]raft.Message{got}), got.Context))
 	}
 }
+
+// The follower can't compare the term of a compacted entry. A rejection would send the leader further back each time.
+func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
+	c := newCluster(t, ackedPrefix)
+	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)
+	if err := errors.Join(disk.CreateSnapshot(4, votersUpTo(3), nil), disk.Compact(4)); err != nil {
+		t.Fatal(err)
+	}
+	n := c.Start(1, disk)
+	c.Logf("node 1 has a snapshot at 4/1 and the entry 5/1")
+	if m := responseTo(n, app(2, 1, 1, 4, 1, 1)); m.Reject || m.Index != 4 {
+		c.Broken("an acknowledgement of 4, the commit index: the logs match up to there", format([]raft.Message{m}))
+	}
+}

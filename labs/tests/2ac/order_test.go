@@ -306,3 +306,18 @@ func TestWrongCallOrderPanics(t *testing.T) {
 		c.Brokenf("the node continues, with its log up to 1", "its log ends at %d", n.LastIndex())
 	}
 }
+
+// Raft accepts the next configuration change when it takes the last one for applied.
+func TestAdvanceAppliesOnlyReturnedEntries(t *testing.T) {
+	c := newCluster(t, durable)
+	n := c.StartEmpty(1, voters(1, 2, 3))
+	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1, 1, 1)...))
+	n.HandleReadies()
+	n.MustStep(app(2, 1, 3, 1, 1))
+	rd := n.TakeReady()
+	n.MustStep(app(2, 1, 3, 1, 3))
+	n.FinishReady(rd)
+	if got := n.Status().Applied; got != 1 {
+		c.Brokenf("Applied 1: the entries 2/1 and 3/1 are committed, but no Ready has returned them", "Applied %d", got)
+	}
+}

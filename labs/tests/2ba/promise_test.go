@@ -3,8 +3,10 @@
 package stage2ba_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -12,6 +14,7 @@ import (
 	"tinykv/kv/replica"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
 )
 
@@ -205,4 +208,56 @@ func TestSingleStoreRestarts(t *testing.T) {
 		s.MustPut("b", "2")
 		c.Check(s.Pairs() == "default: a=1 b=2", "store 1 has a=1 b=2", "%s", s.Pairs())
 	}
+}
+
+// One Ready has a snapshot and the entry that follows it. The snapshot replaces the log, so it must be written first.
+func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: replaced})
+	c.Network = storetest.DropAll
+	s := c.Store(2)
+	s.ReceiveSnapshot(c.SnapshotHeader(1, 2, logtest.At(20, 6)), storetest.PutBatch("a", "1"))
+	c.Logf("in the same turn, store 2 receives the entry 21/6")
+	c.Deliver(storetest.Message(1, 2, appendOf(6, 20, 6, 21, storetest.PutEntry(21, 6, "b", "2"))))
+	const want = "the log of store 2 gets the snapshot at 20/6 first, and then the entry 21/6"
+	s.Turn()
+	p := recovered(s.FinishTurn)
+	c.Check(p == nil || !strings.Contains(fmt.Sprint(p), "21"), want, "panic: %v", p)
+	if p != nil {
+		panic(p)
+	}
+	c.Run()
+	state, list := s.LogOnDisk()
+	c.Check(state.Truncated.Index == 20 && len(list) == 1, want, "after %s it has %s", storetest.FormatPosition(state.Truncated),
+		storetest.FormatEntries(list))
+}
+
+// failsWhenSynced is an engine that refuses synced writes. Of a write in several parts, only the last part is synced.
+type failsWhenSynced struct{ engine.Engine }
+
+func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
+	if d == engine.Synced {
+		return errors.New("the power fails before the last part of the write")
+	}
+	return e.Engine.Write(b, d)
+}
+
+// A large write to the log has several parts, and a crash may keep only the first ones.
+func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: restarts})
+	c.Network = storetest.DropAll
+	s := c.Store(2)
+	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6})))
+	c.Run()
+	large := storetest.PutEntry(0, 6, "a", string(make([]byte, 6<<20)))
+	list := []raft.Entry{large, large, large}
+	for i := range list {
+		list[i].Index = 7 + uint64(i)
+	}
+	s.MayFail, s.LogEngine.Engine = true, failsWhenSynced{s.LogEngine.Engine}
+	c.Logf("store 2 receives the entries 7/6 to 9/6, of 6 MiB each, and commit index 9")
+	c.Deliver(storetest.Message(1, 2, appendOf(6, 6, 6, 9, list...)))
+	c.Run()
+	s.Crash(storetest.KeepAll)
+	err := s.TryStart()
+	c.Check(err == nil, "store 2 starts: entries are written before the hard state that commits them", "error: %v", err)
 }

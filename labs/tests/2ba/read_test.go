@@ -340,6 +340,7 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 	for _, set := range []func(err error){
 		func(err error) { l.Engine.FailSnapshot = err },
 		func(err error) { l.Engine.FailRead = err },
+		func(err error) { l.Engine.FailIterator, l.Engine.FailRead = err, err },
 	} {
 		l.Logf("from now on, reads of the disk fail")
 		set(diskError)

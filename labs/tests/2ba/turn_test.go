@@ -314,3 +314,48 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	check(2)
 	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat, raft.MsgApp)) > 0, "store 1 sends appends or heartbeats", "it sends none")
 }
+
+// The peer cache holds few senders that are not members. It has evicted the first ones when the turn builds the responses.
+func TestMessageToUnknownPeerIsDropped(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: addressed})
+	c.Network = storetest.DropAll
+	c.Logf("in one turn, store 2 receives pre-vote requests from the peers 90 to 101, more than its peer cache holds")
+	for id := range uint64(12) {
+		m := storetest.Message(3, 2, raft.Message{Type: raft.MsgPreVote, Term: 6, Index: 5, LogTerm: 5})
+		m.From.ID, m.Raft.From = 90+id, 90+id
+		c.Deliver(m)
+	}
+	c.Run()
+	c.Check(len(c.Sent) > 0, "store 2 responds to the peers that the cache has", "it sends nothing")
+	for _, m := range c.Sent {
+		c.Check(m.To.StoreID == 3, "a message is dropped if the peer cache doesn't have its receiver",
+			"the message for peer %d is sent to store %d", m.Raft.To, m.To.StoreID)
+	}
+}
+
+func TestWritesAreCounted(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: counted, Stores: 1})
+	effects := map[string]uint64{}
+	c.After = func(_ *storetest.Store, e store.Effect) { effects[storetest.Name(e)]++ }
+	s := c.Elect(1)
+	s.MustPut("a", "1")
+	stats := s.Core.Stats()
+	c.Check(stats.LogWrites == effects["WriteLog"], fmt.Sprintf("stats.LogWrites is %d, one for each WriteLog", effects["WriteLog"]),
+		"%d", stats.LogWrites)
+	c.Check(stats.DataWrites == effects["WriteData"], fmt.Sprintf("stats.DataWrites is %d, one for each WriteData", effects["WriteData"]),
+		"%d", stats.DataWrites)
+}
+
+func TestDestroyedPeerIsForgotten(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: concluded})
+	c.MustSucceed(c.Elect(1).ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	removals := 0
+	c.After = func(s *storetest.Store, e store.Effect) {
+		if ids, _ := s.Log.Regions(); len(ids) == 0 && storetest.Is[store.WriteLog](e) {
+			removals++
+			c.Check(removals == 1, "store 3 forgets its destroyed peer after the turn that removes the log", "it removes the log again")
+		}
+	}
+	c.Tick(60)
+	c.Check(removals == 1, "store 3 destroys its peer and removes the log", "%s", c.Store(3))
+}

@@ -5,6 +5,7 @@ package stage2bb_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/kv/command"
@@ -15,6 +16,7 @@ import (
 	"tinykv/kv/sim"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
@@ -309,4 +311,38 @@ func TestWritersWhileLeadersFail(t *testing.T) {
 func TestWritersDuringSnapshots(t *testing.T) {
 	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
 		MustCover: []string{"snapshot installed"}})
+}
+
+func TestTurnWithoutEntriesWritesNoData(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: once})
+	c.Elect(1)
+	c.Tick(3)
+	c.After = func(s *storetest.Store, e store.Effect) {
+		c.Check(!storetest.Is[store.WriteData](e), "no write to the data store, because there is no entry to apply",
+			"store %d writes a batch", s.ID)
+	}
+	c.Tick(3)
+}
+
+// repeatingLog is a damaged log: it returns entry 6 in place of entry 7.
+type repeatingLog struct{ raftlog.Log }
+
+func (l repeatingLog) Entries(regionID, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
+	list, err := l.Log.Entries(regionID, lo, hi, maxBytes)
+	list = slices.Clone(list)
+	if i := slices.IndexFunc(list, func(e raft.Entry) bool { return e.Index == 7 }); i >= 0 {
+		list[i] = raft.Entry{Index: 6, Term: 6}
+	}
+	return list, err
+}
+
+func TestEntryOutOfOrderStopsStore(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: corrupt, Config: func(cfg *store.Config) { cfg.Log = repeatingLog{cfg.Log} }})
+	c.Network = storetest.DropAll
+	s := c.Store(2)
+	s.MayFail = true
+	c.Logf("the log of store 2 is damaged: it returns entry 6/6 in place of 7/6")
+	deliverAppend(c, s, 6, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"), storetest.PutEntry(8, 6, "b", "2"))
+	c.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt: an entry does not follow the applied position",
+		"%s; it has applied up to %s", explain.Error(s.Err), storetest.FormatPosition(s.Applied()))
 }

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/kv/raftlog"
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
@@ -287,4 +289,66 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	}
 	c.Tick(5)
 	c.Check(old.Pairs() == next.Pairs(), "store 1 has the pairs of store 2: "+next.Pairs(), "%s", old.Pairs())
+}
+
+// twoProposals returns store 2 of five, the leader of term 7. Its log has the no-op 6/7 and the proposals 7/7 and 8/7, and none is
+// committed. The test plays the other stores.
+func twoProposals(t *testing.T, rule explain.Rule) (c *storetest.Cluster, s *storetest.Store, first, second *storetest.Request) {
+	t.Helper()
+	c = storetest.New(t, storetest.Options{Rule: rule, Stores: 5})
+	c.Network = storetest.DropTypes(raft.MsgApp, raft.MsgAppResp)
+	deliverAppend(c, c.Store(2), 6, 5, 5, 5)
+	s = c.Campaign(2)
+	c.Isolate(s)
+	first, second = s.Put("a", "1"), s.Put("b", "2")
+	c.Run()
+	return c, s, first, second
+}
+
+func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
+	c, s, first, _ := twoProposals(t, acknowledged)
+	c.Logf("stores 3 and 4 acknowledge the no-op 6/7")
+	for _, from := range []uint64{3, 4} {
+		c.Deliver(storetest.Message(from, 2, raft.Message{Type: raft.MsgAppResp, Term: 7, Index: 6}))
+	}
+	c.Tick(1)
+	c.Check(s.Applied().Index == 6, "store 2 applies the entry 6/7", "%s", s)
+	c.MustWait(first, "its entry is 7/7, and only 6/7 is applied")
+}
+
+// The leader of term 6 is elected again, and commits its old entries (Raft, figure 8).
+func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
+	c, s, first, _ := twoProposals(t, acknowledged)
+	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"), raft.Entry{Index: 8, Term: 8})
+	c.Tick(1)
+	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, and the applied ones are 7/6 and 8/8")
+}
+
+// deliverSnapshot lets store 2 install a snapshot from store 1, the leader of term 9.
+func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
+	c.T.Helper()
+	h := c.SnapshotHeader(1, 2, raftlog.Position{Index: index, Term: term})
+	h.Term = 9
+	c.Store(2).ReceiveSnapshot(h, storetest.PutBatch("a", "1"))
+	c.Run()
+}
+
+// The leader of term 8 replaces the proposals in this log only. The leader of term 9 still has them, and commits them.
+func TestProposalAfterSnapshotOfItsTermWaits(t *testing.T) {
+	c, s, first, second := twoProposals(t, covered)
+	deliverAppend(c, s, 8, 5, 5, 5, raft.Entry{Index: 6, Term: 8})
+	deliverSnapshot(c, 7, 7)
+	mustFail[*region.UndeterminedError](c, first, "the snapshot at 7/7 covers its entry 7/7")
+	c.MustWait(second, "its entry 8/7 may follow the snapshot at 7/7")
+	deliverAppend(c, s, 9, 7, 7, 9, storetest.PutEntry(8, 7, "b", "2"), raft.Entry{Index: 9, Term: 9})
+	c.Tick(1)
+	c.MustSucceed(second)
+}
+
+func TestSnapshotOfEarlierTermCoversNoProposal(t *testing.T) {
+	c, s, first, _ := twoProposals(t, covered)
+	deliverSnapshot(c, 7, 6)
+	deliverAppend(c, s, 9, 7, 6, 8, raft.Entry{Index: 8, Term: 9})
+	c.Tick(1)
+	mustFail[*region.StaleCommandError](c, first, "a snapshot at 7/6 can't contain its entry 7/7, and 8/9 is applied")
 }

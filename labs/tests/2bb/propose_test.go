@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftlog"
 	"tinykv/kv/region"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
@@ -403,4 +404,24 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c.Elect(2)
 	c.Heal()
 	c.Tick(3) // store 1 applies an entry of a later term, which would answer any request that is still pending
+}
+
+func TestRemovedPeerRefusesWrites(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: admitted})
+	c.MustSucceed(c.Elect(1).ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	c.Tick(2)
+	r := c.Store(3).Put("a", "1")
+	c.Run()
+	mustFail[*region.NotFoundError](c, r, "the peer on store 3 was removed from the region")
+}
+
+func TestInstallingPeerIsBusy(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: bounded})
+	s := c.Store(2)
+	s.HoldJobs = storetest.Is[store.Install]
+	s.ReceiveSnapshot(c.SnapshotHeader(1, 2, raftlog.Position{Index: 20, Term: 6}), storetest.PutBatch("a", "1"))
+	c.Run()
+	r := s.Put("a", "2")
+	c.Run()
+	mustFail[*region.BusyError](c, r, "store 2 is installing a snapshot")
 }

@@ -6,6 +6,7 @@ package stage2ca_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/raft"
@@ -175,4 +176,16 @@ func TestNewMembersGetSnapshots(t *testing.T) {
 func TestSnapshotsWithAsyncStorage(t *testing.T) {
 	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 20, Rules: rules, MustCover: snapshots,
 		Options: rafttest.Options{Config: raft.Config{AsyncStorage: true}}})
+}
+
+func TestSnapshotHasTheGivenConfiguration(t *testing.T) {
+	c := newCluster(t, compacts)
+	disk := logOf(voters(1, 2, 3), 1, 1, 2)
+	c.Logf("a log that began with the voters [1 2 3]; CreateSnapshot(3) with the voters [1 2 4] and the learners [5]")
+	err := disk.CreateSnapshot(3, raft.ConfState{Voters: []uint64{1, 2, 4}, Learners: []uint64{5}}, nil)
+	c.Check(err == nil, "CreateSnapshot returns no error", "%v", err)
+	s, _ := disk.Snapshot()
+	got := s.Metadata.ConfState
+	c.Check(slices.Equal(got.Voters, []uint64{1, 2, 4}) && slices.Equal(got.Learners, []uint64{5}),
+		"a snapshot with the voters [1 2 4] and the learners [5]", "voters %v, learners %v", got.Voters, got.Learners)
 }

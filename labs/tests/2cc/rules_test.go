@@ -16,7 +16,6 @@ import (
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
-	"tinykv/raft"
 )
 
 // The rules of the handout 2cc.
@@ -280,11 +279,5 @@ func recordStreams(c *storetest.Cluster, s *storetest.Store) *streamLog {
 
 // newHeader returns the header of a snapshot of region 1 at a position, sent by store 1 to store 3.
 func newHeader(c *storetest.Cluster, index, term uint64) snapshot.Header {
-	r := c.Regions()[0]
-	conf := raft.ConfState{}
-	for _, p := range r.Peers {
-		conf.Voters = append(conf.Voters, p.ID)
-	}
-	return snapshot.Header{ClusterID: storetest.ClusterID, RegionID: r.ID, From: storetest.Peer(1, 1), To: storetest.Peer(1, 3),
-		Region: r, Position: raftlog.Position{Index: index, Term: term}, ConfState: conf, Term: term}
+	return c.SnapshotHeader(1, 3, raftlog.Position{Index: index, Term: term})
 }
