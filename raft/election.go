@@ -262,7 +262,7 @@ func findBallot(votes []ballot, id uint64) int {
 //
 // The log ends with a new, empty entry of this term (appendEntry). When that is committed, so are all entries of
 // earlier terms (§5.4.2), and the leader can serve reads (§8). Reads that waited for a leader wait for this one
-// (takeForwardedReads).
+// (takeForwardedReads). The progress of each follower starts at the empty entry, so the first append carries it.
 func (r *raft) becomeLeader() {
 	r.enterTerm(r.term)
 	r.candidate = nil

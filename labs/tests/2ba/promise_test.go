@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -221,10 +220,7 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	const want = "the log of store 2 gets the snapshot at 20/6 first, and then the entry 21/6"
 	s.Turn()
 	p := recovered(s.FinishTurn)
-	c.Check(p == nil || !strings.Contains(fmt.Sprint(p), "21"), want, "panic: %v", p)
-	if p != nil {
-		panic(p)
-	}
+	c.Check(p == nil, want, "panic: %v", p)
 	c.Run()
 	state, list := s.LogOnDisk()
 	c.Check(state.Truncated.Index == 20 && len(list) == 1, want, "after %s it has %s", storetest.FormatPosition(state.Truncated),

@@ -241,3 +241,48 @@ func TestRegionsConfirmReadsIndependently(t *testing.T) {
 	healAndDeliver(c)
 	checkValue(c, b, "2")
 }
+
+// takeHeld removes the held messages from the network, and returns a function that delivers them.
+func takeHeld(c *storetest.Cluster) (deliver func()) {
+	c.Run()
+	held := c.Held
+	c.Held = nil
+	return func() {
+		c.Held = held
+		c.DeliverHeld()
+		c.Run()
+	}
+}
+
+// A split fails the pending reads. Raft doesn't know that, and confirms their batch later.
+func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: confirmed})
+	leader := c.Elect(1)
+	holdResponses(c)
+	leader.Split(1, "m")
+	commitSplit := takeHeld(c)
+	failed := leader.Read("a")
+	confirmFailed := takeHeld(c)
+	commitSplit()
+	c.Check(failed.Err() != nil, failed.Name+" fails, because the region is split", "%s", failed)
+	r := leader.Read("a")
+	c.Run()
+	confirmFailed()
+	c.MustWait(r, "Raft has confirmed only the batch of "+failed.Name+", which has another number")
+}
+
+// The first read finds no lease and waits for a round. The second one finds a lease, so Raft confirms it first.
+func TestBatchesAreConfirmedInAnyOrder(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: withLeases})
+	leader := c.Elect(1)
+	holdResponses(c)
+	c.Tick(leaseTicks + 1)
+	renewLease := takeHeld(c)
+	first := leader.Read("a")
+	confirmFirst := takeHeld(c)
+	renewLease()
+	second := leader.Read("a")
+	c.Run()
+	confirmFirst()
+	c.MustSucceed(first, second)
+}

@@ -310,3 +310,25 @@ func TestUnchangedViewIsNotPublished(t *testing.T) {
 	checkValue(c, r, "1")
 	c.Check(published == 0, "20 ticks with only heartbeats and a read publish no view", "%d views", published)
 }
+
+func TestStoppedStoreGivesNoTicks(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Stores: 1})
+	s := c.Elect(1)
+	s.Deliver(store.Stop{})
+	c.Run()
+	before := s.Core.Stats().PeerTicks
+	c.Tick(3)
+	ticks := s.Core.Stats().PeerTicks - before
+	c.Check(ticks == 0, "a store that has ended gives its peers no ticks", "%d ticks", ticks)
+}
+
+func TestNothingIsRevokedWithoutALease(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: viewRule})
+	leader := c.Elect(1)
+	c.After = func(_ *storetest.Store, e store.Effect) {
+		c.Check(!storetest.Is[store.Publish](e), "store 1 has no lease to revoke, so it publishes nothing", "it publishes a view")
+	}
+	c.Logf("store 1 receives Stop")
+	leader.Deliver(store.Stop{})
+	c.Run()
+}

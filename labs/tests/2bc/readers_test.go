@@ -3,6 +3,7 @@
 package stage2bc_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftlog"
 	"tinykv/kv/region"
+	"tinykv/kv/replica"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
 	"tinykv/proto/kvrpcpb"
@@ -45,10 +47,16 @@ func TestLeaseReadDoesNotWaitForLoop(t *testing.T) {
 		s.waitForLease()
 		s.mustPut("a", "1")
 		written := blockLoop(s)
-		l, ok := poll(s.startRead(s.context()))
-		s.check(ok, "the read is served by the lease at once", "it waits for the loop")
-		s.check(l.get("a") == "1", "the read returns a=1", "a=%s", l.get("a"))
-		l.close()
+		read := func(with string, rc *kvrpcpb.Context) {
+			s.logf("store 1 receives a read with %s", with)
+			l, ok := poll(s.startRead(rc))
+			s.check(ok, "the read is served by the lease at once", "it waits for the loop")
+			s.check(l.get("a") == "1", "the read returns a=1", "a=%s", l.get("a"))
+			l.close()
+		}
+		read("the right cluster, store, peer and epoch", s.context())
+		read("only the region id: zero fields match everything", &kvrpcpb.Context{RegionId: 1})
+		read("the current term", &kvrpcpb.Context{RegionId: 1, Term: s.view().Term})
 		s.log.gate.open()
 		s.must(<-written)
 	})
@@ -223,5 +231,23 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 			}
 			time.Sleep(tick / 2)
 		}
+	})
+}
+
+func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
+	onServer(t, readerRule, 3, func(s *server) {
+		s.waitForLease()
+		s.mustPut("a", "1")
+		s.data.beforeSnapshot = func() {
+			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
+			m := storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeat, Term: s.view().Term + 1})
+			m.To.ID, m.Raft.To, m.Epoch.ConfVer = 99, 99, 3
+			s.store.Receive(context.Background(), 2, []replica.Message{m})
+			synctest.Wait()
+			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; the reader continues")
+		}
+		l := <-s.startRead(s.context())
+		defer l.close()
+		s.check(l.err != nil, "the read fails, because the region's data is deleted", "it is served: a=%s", l.get("a"))
 	})
 }

@@ -81,6 +81,7 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	for _, r := range reads {
 		checkValue(c, r, storetest.NoValue)
 	}
+	leader.Cancel(reads[0]) // it is no longer pending, so this makes no room
 	reads = fill("the earlier reads were answered")
 	for _, r := range reads {
 		leader.Cancel(r)
@@ -199,6 +200,8 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 	var reads []*storetest.Request
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
+		case 1:
+			leader.Read("key19") // an earlier batch
 		case 2:
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"), leader.Read("key19"))
 		case 7:
