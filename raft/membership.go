@@ -282,7 +282,7 @@ func (r *raft) progressOf(members []uint64) []progress {
 //   - Entries are committed, and reads confirmed, for which the new quorum suffices (maybeCommit, confirmReads).
 //   - A leader that has lost its vote looks for a successor (maybeTransferAfterRemoval).
 func (r *raft) leaderAfterSwitch() {
-	if t := r.leader.transferee; t != None && !r.members.isVoter(t) {
+	if !r.members.isVoter(r.leader.transferee) {
 		r.abortTransfer()
 	}
 	r.leader.reads.dropLease()

@@ -186,9 +186,6 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 
 // scan returns the regions that overlap keys, in the order of the keys, at most limit. Unknown regions leave gaps.
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
-	if keys.IsEmpty() {
-		return nil
-	}
 	var found []RegionInfo
 	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&
 		rs.ordered[i].Region.Range.Overlaps(keys); i++ {

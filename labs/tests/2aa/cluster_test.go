@@ -182,3 +182,15 @@ func TestElectionsUnderRestarts(t *testing.T) {
 	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 30, Rules: rules, MustCover: []string{"crash"},
 		Options: rafttest.Options{Bias: rafttest.BiasRestarts, Config: raft.Config{DisablePreVote: true}}})
 }
+
+func TestNewLeaderServesItsForwardedReads(t *testing.T) {
+	c := newCluster(t, newLeader)
+	n := c.StartEmpty(1, votersUpTo(3), noPreVote)
+	n.Receive(heartbeat(2, 1))
+	n.Must("ReadIndex(7), which node 2 never answers", n.ReadIndex(7))
+	n.MustCampaign()
+	n.Receive(voteResp(3, 2, true))
+	ms := n.Receive(raft.Message{Type: raft.MsgAppResp, From: 3, Term: 2, Index: 1})
+	c.Check(len(find(ms, raft.MsgHeartbeat, 3)) > 0, "heartbeats that confirm the read: the new leader has taken it (takeForwardedReads)",
+		"%s", format(ms))
+}

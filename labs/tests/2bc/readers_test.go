@@ -55,8 +55,11 @@ func TestLeaseReadDoesNotWaitForLoop(t *testing.T) {
 			l.close()
 		}
 		read("the right cluster, store, peer and epoch", s.context())
-		read("only the region id: zero fields match everything", &kvrpcpb.Context{RegionId: 1})
-		read("the current term", &kvrpcpb.Context{RegionId: 1, Term: s.view().Term})
+		rc := s.context()
+		rc.ClusterId, rc.Peer = 0, nil
+		read("only the region id and the epoch: zero fields match everything", rc)
+		rc.Term = s.view().Term
+		read("the current term", rc)
 		s.log.gate.open()
 		s.must(<-written)
 	})

@@ -308,3 +308,12 @@ func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 	names, _ := storage.List()
 	f.check(first != second && len(names) == 2, "the two snapshots have two files", "files: %v", names)
 }
+
+func TestWrongChecksumOrKindIsErrCorrupt(t *testing.T) {
+	f := newFixture(t, badStreamIsRefused)
+	_, chunks := f.stream()
+	bad := slices.Clone(chunks[1])
+	bad[1] = 9 // the kind
+	f.checkRefused("a chunk with a wrong checksum", expected, []snapshot.Chunk{chunks[0], bad}, snapshot.ErrCorrupt)
+	f.checkRefused("a chunk of the unknown kind 9", expected, []snapshot.Chunk{chunks[0], renumbered(bad, 1)}, snapshot.ErrCorrupt)
+}

@@ -120,11 +120,15 @@ func TestEngineErrorEndsStream(t *testing.T) {
 		}
 		f.logf("the disk fails after %d of %d chunks", at, clean)
 		e.FailRead = diskErr
+		if at%2 == 0 {
+			f.logf("Iterator itself returns the error")
+			e.FailIterator = diskErr
+		}
 		var failed error
 		for n := 0; n < clean && failed == nil; n++ {
 			_, failed = source.Next()
 		}
-		e.FailRead = nil
+		e.FailRead, e.FailIterator = nil, nil
 		f.check(errors.Is(failed, diskErr), "Next returns the disk's error", "%s", explain.Error(failed))
 		f.check(e.OpenIterators == 0, "the source has closed its iterators", "%d are open", e.OpenIterators)
 		f.must("closing the engine snapshot", snap.Close())
@@ -168,5 +172,15 @@ func TestRandomRegionsArrive(t *testing.T) {
 		got := f.pairsOf(to)
 		f.samePairs("inside the region", inside(got, keys), inside(sent, keys))
 		f.samePairs("outside of the region", outside(got, keys), append(outside(old, keys), pair{engine.Meta, recordKey, "42"}))
+	}
+}
+
+func TestChunkLimitIncludesTheChecksum(t *testing.T) {
+	f := newFixture(t, streamIsComplete)
+	value := strings.Repeat("v", 100)
+	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
+	const both = 11 + 2*104 + 4 // frame and column family, two pairs, checksum
+	for i, c := range f.chunks(e, headerOf(testRange), both-1) {
+		f.check(len(c) < both, fmt.Sprintf("chunk %d has at most %d bytes, with its checksum", i, both-1), "%d bytes", len(c))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -430,4 +431,39 @@ func TestChangesUnderFaults(t *testing.T) {
 		w.Seeds, w.Rules = 40, rules
 		rafttest.RunSeeds(t, w)
 	}
+}
+
+func TestTransferToVoterContinuesAfterChange(t *testing.T) {
+	c := bootstrap(t, outside, votersUpTo(5))
+	p := c.Elect(1)
+	c.Isolate(3)
+	p.MustChange(removal(5))
+	p.Must("TransferLeader(3)", p.TransferLeader(3))
+	c.Run()
+	checkConf(c, voters(1, 2, 3, 4), 1)
+	c.Heal()
+	c.Tick(3)
+	c.Check(c.Node(3).Role() == raft.StateLeader, "node 3 leads: it is still a voter, so the transfer continues", "%s", c.Describe())
+}
+
+// The others may not know that the removal is committed, and may need the entries of this node.
+func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
+	n := alone(t, whenApplied, votersUpTo(3))
+	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{removal(1)}}
+	n.Receive(raftharness.App(2, 1, 0, 0, 1, raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
+		raft.Entry{Index: 2, Term: 1}))
+	checkConf(n.Cluster, voters(2, 3), 1)
+	n.Cluster.Check(len(raftharness.Find(n.TickN(20), raft.MsgPreVote)) > 0,
+		"node 1 campaigns: it has lost its vote (removed), and its entry 2/1 is not committed", "no campaign")
+}
+
+// Data that doesn't decode must not be taken for the empty change, which leaves a joint configuration.
+func TestUndecodableChangeIsNotAppended(t *testing.T) {
+	c := bootstrap(t, refused, raft.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 2}})
+	p := c.Elect(1)
+	last := p.LastIndex()
+	c.Logf("node 2 forwards a configuration change that doesn't decode")
+	_ = p.Step(raft.Message{Type: raft.MsgProp, From: 2, To: 1, Term: p.Term(),
+		Entries: []raft.Entry{{Type: raft.EntryConfChange, Data: []byte{0xff}}}})
+	c.Check(p.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, p.LastIndex())
 }

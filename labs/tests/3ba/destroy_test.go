@@ -241,3 +241,16 @@ func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	c.Check(s.Core.Stats().Peers == 0 && len(s.SnapshotFiles()) == 0, "store 4 has neither the peer nor the file of the snapshot",
 		"%d peers, files %v", s.Core.Stats().Peers, s.SnapshotFiles())
 }
+
+func TestDestroyedPeerDeletesAllColumnFamilies(t *testing.T) {
+	c := newCluster(t, nothingLeft, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	b := new(engine.Batch)
+	for _, cf := range engine.ClientCFs {
+		b.Put(cf, []byte("a"), []byte("1"))
+	}
+	c.MustSucceed(leader.Write(b))
+	change(leader, removeNode, storetest.Peer(1, 3))
+	c.Tick(destroyTicks)
+	c.Check(s.Pairs() == "", "store 3 has no pair in any column family", "%s", s.Pairs())
+}

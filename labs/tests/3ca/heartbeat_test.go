@@ -129,3 +129,27 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 		h.Check(got == step.want, step.want, "%s", got)
 	}
 }
+
+// Most heartbeats have the epoch, the term and the leader of the previous one. The balancer relies on their other fields.
+func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
+	h := newHarness(t, newest)
+	const text = "1 .-. 2/1 11,12,13 11 5"
+	h.heartbeat(text)
+	info := parse(t, text)
+	report := func(change string) {
+		t.Helper()
+		h.Logf("the same heartbeat with %s", change)
+		_, err := h.RegionHeartbeat(info)
+		h.Must("the heartbeat", err)
+		byID, _ := h.RegionByID(1)
+		h.Check(fmt.Sprint(byID) == fmt.Sprint(info), fmt.Sprintf("RegionByID returns %+v", info), "%+v", byID)
+		byKey, _ := h.RegionByKey(nil)
+		h.Check(fmt.Sprint(byKey) == fmt.Sprint(info), fmt.Sprintf("RegionByKey returns %+v", info), "%+v", byKey)
+	}
+	info.ApproximateSize = 100
+	report("another size")
+	info.Pending = []uint64{12}
+	report("a pending peer")
+	info.Down = []uint64{13}
+	report("a peer that is down")
+}

@@ -87,3 +87,11 @@ func TestLookupAmongManyRegions(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyAfterTheLastRegionHasNoPrevious(t *testing.T) {
+	h := newHarness(t, found)
+	h.heartbeat("1 .-g 1/2 11 11 5")
+	h.Logf(`PreviousRegion("x")`)
+	got, ok := h.PreviousRegion([]byte("x"))
+	h.Check(!ok, "false, because the region of the key is unknown", "region %d", got.Region.ID)
+}

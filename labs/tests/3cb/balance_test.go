@@ -355,3 +355,23 @@ func (h harness) survives(store uint64) bool {
 	}
 	return true
 }
+
+func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
+	for _, silent := range []bool{true, false} {
+		h := newHarness(t, 1, balance.Options{}, "")
+		h.AddRegions(1, 1)
+		if r := h.Regions()[0]; silent {
+			h.Logf("store 1, which leads the region, dies")
+			h.Dead[1] = true
+			h.Pass(2 * time.Minute)
+		} else {
+			h.Logf("the region has a new epoch that no leader has reported: its term is 0")
+			r.Region.Epoch.Version, r.Term = r.Region.Epoch.Version+1, 0
+			h.Report(r)
+		}
+		h.Join("", 1<<40)
+		h.Join("", 1<<40)
+		h.Balancer.Patrol(h.View, h.Now)
+		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v", h.Balancer.Operators())
+	}
+}

@@ -62,7 +62,11 @@ func TestCommitArrivesAfterTheRollback(t *testing.T) {
 		prewrite 10 a=1                -> ok
 		rollback 10 a                  -> ok
 		commit 10 15 a                 -> TxnLockNotFound
-		get 20 a                       -> none`)
+		get 20 a                       -> none
+		# the version of another transaction is no commit of this one
+		prewrite 20 a=2                -> ok
+		commit 20 25 a                 -> ok
+		commit 10 15 a                 -> TxnLockNotFound`)
 }
 
 func TestCommitArrivesTwice(t *testing.T) {

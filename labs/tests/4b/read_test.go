@@ -3,8 +3,12 @@
 package stage4b_test
 
 import (
+	"errors"
 	"testing"
 
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/script"
 )
 
@@ -87,4 +91,20 @@ func TestLatestReadWaitsForAnAsyncCommit(t *testing.T) {
 	script.Play(t, waits, `
 		prewrite 10 a=1 --async        -> ok, commits at 11
 		get latest a                   -> KeyIsLocked(10)`)
+}
+
+func TestLockedErrorHasTheWholeLock(t *testing.T) {
+	h := explain.History{T: t, Rule: waits}
+	s := scripttest.New(t)
+	h.Logf("prewrite 10 a=1 b=2 -> %s", s.Do("prewrite 10 a=1 b=2"))
+	snap, err := s.Engine.Snapshot()
+	h.Must("a snapshot of the engine", err)
+	defer snap.Close()
+	h.Logf("get 20 b")
+	_, _, err = txn.Get(snap, []byte("b"), txn.Read{TS: 20})
+	var locked *txn.KeyIsLockedError
+	h.Check(errors.As(err, &locked), "KeyIsLockedError", "%s", explain.Error(err))
+	h.Check(string(locked.Key) == "b" && string(locked.Lock.Primary) == "a" && locked.Lock.TTL == 1000,
+		`the key "b", the primary "a" and TTL 1000: the reader needs them to resolve the lock`, "key %q, primary %q, TTL %d",
+		locked.Key, locked.Lock.Primary, locked.Lock.TTL)
 }
