@@ -3,13 +3,18 @@
 package stage2cc_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"tinykv/kv/engine"
+	"tinykv/kv/raftlog"
+	"tinykv/kv/snapshot"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
@@ -191,4 +196,17 @@ func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 			checkNothingLeft(c)
 		}
 	}
+}
+
+func TestDamagedInstallRecordIsAnError(t *testing.T) {
+	c := newCluster(t, crashIsSafe, storetest.Options{})
+	s := c.Store(3)
+	c.Logf("the log of store 3 has an install record whose header doesn't decode")
+	var b raftlog.Batch
+	b.Install(1, raftlog.Position{Index: 50, Term: 6}, raftlog.Install{File: "file", Header: []byte("damaged")})
+	b.SetHard(1, raft.HardState{Term: 6, Commit: 50})
+	c.Must("writing the log", s.Log.Write(&b, engine.Synced))
+	s.Crash(storetest.KeepAll)
+	err := s.TryStart()
+	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader", "%s", explain.Error(err))
 }

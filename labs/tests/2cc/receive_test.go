@@ -410,3 +410,15 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9, "store 4 sends one MsgAppResp of term 9 to store 1",
 		"%d messages", len(sent))
 }
+
+func TestRemovedPeerRefusesSnapshot(t *testing.T) {
+	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	h := newHeader(c, 50, 6)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	c.Tick(2)
+	h.Region.Epoch = leader.View().Region.Epoch
+	s.ReceiveSnapshot(h, storetest.PutBatch("a", "wrong"))
+	c.Run()
+	c.Check(refusals(s, replica.StalePeer) == 1, "store 3 refuses the snapshot with StalePeer, because its peer was removed", "%s", s)
+}

@@ -351,3 +351,23 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	}
 	checkNothingLeft(c)
 }
+
+// Store 2 is elected while its removal is in the log, and leads for a while after it has applied it.
+func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
+	c := newCluster(t, headerMatchesData, storetest.Options{Stores: 5})
+	old, away := c.Elect(1), c.Store(5)
+	fallBehind(c, old, away)
+	c.Tick(3)
+	c.Network = storetest.DropTypes(raft.MsgAppResp)
+	old.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
+	c.Run()
+	c.Isolate(old, away)
+	s := c.Campaign(2)
+	c.Network = storetest.DropTypes(raft.MsgTimeoutNow)
+	c.Tick(2)
+	sent := recordStreams(c, s)
+	c.Isolate()
+	c.Tick(3)
+	c.Check(s.View().Removed, "store 2 applies its own removal", "%s", s)
+	c.Check(len(sent.list) == 0, "store 2 sends no snapshot, because its peer was removed", "%d streams", len(sent.list))
+}
