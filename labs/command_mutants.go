@@ -100,7 +100,9 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		if c.mechanical {
 			entries, err = mutant.Mechanical(c.root, s)
 			// Each clause needs a direct test: a failed seed says little about the mistake.
-			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Seeded })
+			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
+				return t.Seeded || strings.HasPrefix(t.Name, "TestRandom")
+			})
 		}
 		if err != nil {
 			return nil, err

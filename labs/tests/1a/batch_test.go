@@ -398,3 +398,10 @@ func logSizes(t *testing.T, dir string) map[string]int64 {
 }
 
 func value(v []byte, err error) string { return explain.Value(v, err) }
+
+// Only in a new store does badger's iterator reach its end: each write leaves a key after all column families.
+func TestDeleteRangeInANewStore(t *testing.T) {
+	h := open(t, batchInOrder)
+	h.write(put(engine.Default, "a", "1"), delRange(engine.Default, "", ""))
+	h.snapshot().wantMissing(engine.Default, "a")
+}

@@ -34,10 +34,15 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Append(1, 8, 7, 7, 7)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 7, 7, 7))
+		l.Append(1, 10, 8) // only the last entry
+		l.CheckLog(1, logtest.Start, logtest.Entries(6, 6, 6, 7, 7, 8))
 		l.Append(1, 6, 8, 8, 8, 8, 8)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 8))
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 8))
+		l.Append(1, 11, 8, 8)
+		l.Append(1, 10, 9) // all cached entries, and one before them
+		l.CheckLog(1, logtest.Start, logtest.Entries(6, 8, 8, 8, 8, 9))
 	}
 }
 

@@ -90,6 +90,8 @@ func TestEnterJoint(t *testing.T) {
 		{change(removal(1), removal(2)), raft.ConfState{Voters: l(3), VotersOutgoing: old, Learners: l(4), AutoLeave: true}},
 		{change(add(4), learner(3)), raft.ConfState{Voters: l(1, 2, 4), VotersOutgoing: old, LearnersNext: l(3),
 			AutoLeave: true}},
+		{change(learner(2), learner(3)), raft.ConfState{Voters: l(1), VotersOutgoing: old, Learners: l(4), LearnersNext: l(2, 3),
+			AutoLeave: true}},
 		{trans(raft.ConfChangeJointImplicit, add(5)), raft.ConfState{Voters: l(1, 2, 3, 5), VotersOutgoing: old,
 			Learners: l(4), AutoLeave: true}},
 		{trans(raft.ConfChangeJointExplicit, learner(3), learner(6)), raft.ConfState{Voters: l(1, 2), VotersOutgoing: old,
@@ -107,6 +109,8 @@ func TestLeaveJoint(t *testing.T) {
 	leadsTo(t, oneStep, joint, change(add(7)), joint, true)
 	leadsTo(t, oneStep, joint, change(removal(3)), joint, true)
 	leadsTo(t, oneStep, base, change(), base, true)
+	joint = raft.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{2, 3}}
+	leadsTo(t, oneStep, joint, change(), raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2, 3}}, false)
 }
 
 // Changes without a valid result, and changes of an unknown configuration.

@@ -9,10 +9,12 @@ import (
 
 	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftlog"
 	"tinykv/kv/region"
 	"tinykv/kv/replica"
 	"tinykv/kv/store"
 	"tinykv/kv/store/storetest"
+	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
 
@@ -325,5 +327,46 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c.Run()
 		what := map[bool]string{true: "it answers the request when it has applied the split", false: "the request is lost: 16 newer ones are kept"}
 		c.Check((len(answers(s)) > 0) == tt.kept, what[tt.kept], "%d answers", len(answers(s)))
+	}
+}
+
+// The tombstone names the very peer that the split creates.
+func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
+	c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9))
+	c.Rule = sameStores
+	c.Logf("the scheduler tells store 4 that region 2 has removed peer 24")
+	s.Deliver(store.CurrentRegion{Region: region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 5, Version: 2},
+		Peers: []region.Peer{{ID: 21, StoreID: 1}}}})
+	c.Run()
+	split(leader, 1, "g")
+	c.Tick(3)
+	c.Check(published(s) == `1 ["", "g")`, `store 4 has region 1 ["", "g") only, because peer 24 has a tombstone`, "regions %s", published(s))
+}
+
+var errDisk = errors.New("the disk fails")
+
+// failingLog can't read the state of region 2: either before its log exists, or afterwards.
+type failingLog struct {
+	raftlog.Log
+	ifExists bool
+}
+
+func (l failingLog) State(regionID uint64) (raftlog.State, bool, error) {
+	state, exists, err := l.Log.State(regionID)
+	if regionID == 2 && exists == l.ifExists {
+		return raftlog.State{}, false, errDisk
+	}
+	return state, exists, err
+}
+
+func TestLogErrorDuringSplitStopsStore(t *testing.T) {
+	for i, when := range []string{"its log is created", "its peer is opened"} {
+		c := newCluster(t, ownLog, storetest.Options{Stores: 1, Config: func(cfg *store.Config) { cfg.Log = failingLog{cfg.Log, i == 1} }})
+		s := c.Elect(1)
+		s.MayFail = true
+		c.Logf("Log.State fails for region 2 when %s", when)
+		s.Split(1, "g")
+		c.Run()
+		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error of the log", "%s", explain.Error(s.Err))
 	}
 }

@@ -375,3 +375,19 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v", h.Balancer.Operators())
 	}
 }
+
+func TestLearnerOnALostStoreIsRemoved(t *testing.T) {
+	h := newHarness(t, 1, balance.Options{DownAfter: time.Minute}, "", "", "")
+	h.AddRegions(1, 3)
+	lost := h.Join("", 1<<20)
+	h.Kill(lost)
+	h.Pass(2 * time.Minute)
+	r := h.Regions()[0]
+	r.Region.Epoch.ConfVer++
+	r.Learners = []uint64{h.NewID()}
+	r.Region.Peers = append(r.Region.Peers[:3:3], region.Peer{ID: r.Learners[0], StoreID: lost})
+	h.Logf("the region has a learner on store %d, which is lost", lost)
+	h.Report(r)
+	h.Settle()
+	h.requireReplicas(3)
+}

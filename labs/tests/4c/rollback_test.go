@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tinykv/kv/mvcc"
+	"tinykv/kv/txn"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/script"
@@ -116,7 +117,10 @@ func TestResolveCommits(t *testing.T) {
 		commit 10 15 a                 -> ok
 		resolve 10 15                  -> ok
 		scan 30                        -> a=1 b=2 c=3
-		records b                      -> 15:put@10`)
+		records b                      -> 15:put@10
+		# MaxTimestamp is a valid commit timestamp
+		prewrite 40 d=4                -> ok
+		resolve 40 9223372036854775807 -> ok`)
 }
 
 func TestResolveRollsBack(t *testing.T) {
@@ -146,4 +150,18 @@ func TestResolveLeavesOthersAlone(t *testing.T) {
 		records c                      -> locked:pessimistic lock@30
 		resolve 20 0                   -> ok
 		scan 40                        -> a=1`)
+}
+
+// The client has seen a lock of transaction 10. When its request arrives, another transaction has locked the key.
+func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
+	h := explain.History{T: t, Rule: others}
+	s := scripttest.New(t)
+	h.Logf("prewrite 20 a=2 -> %s", s.Do("prewrite 20 a=2"))
+	snap, err := s.Engine.Snapshot()
+	h.Must("a snapshot of the engine", err)
+	defer snap.Close()
+	h.Logf("Resolve of key a: transaction 10 is rolled back")
+	batch, err := txn.Resolve(snap, [][]byte{[]byte("a")}, map[uint64]uint64{10: 0})
+	h.Must("Resolve", err)
+	h.Check(batch == nil || batch.Len() == 0, "no change: transaction 20 is not in ended", "the batch changes the key")
 }

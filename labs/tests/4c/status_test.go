@@ -88,6 +88,8 @@ func TestSecondaryIsNotTakenForThePrimary(t *testing.T) {
 		prewrite 10s b=1 --primary=a   -> ok
 		status 10s b --verify --now=99s -> PrimaryMismatch
 		records b                      -> locked:put@10s+0
+		prewrite 10s a=1               -> ok
+		status 10s a --verify          -> locked, min-commit 0
 		# a client that doesn't ask for the check
 		status 10s b                   -> locked, min-commit 0`)
 }
