@@ -428,3 +428,22 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 		c.Broken("entry 10 to apply, because its write is durable, too", formatEntries(rd.CommittedEntries))
 	}
 }
+
+func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
+	c := newCluster(t, durable)
+	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
+	var numbers []uint64
+	for i := range uint64(2) {
+		n.MustStep(app(2, 1, i, i, i+1, entries(i, 1)...))
+		rd := n.TakeReady()
+		c.Check(len(rd.CommittedEntries) == 0, "no entry to apply: with AsyncStorage only Persisted reports a durable write", "%s",
+			formatEntries(rd.CommittedEntries))
+		n.WriteReady(rd)
+		n.Advance()
+		numbers = append(numbers, rd.Number)
+	}
+	c.Logf("node 1: Persisted(%d): only the first write is durable", numbers[0])
+	n.Persisted(numbers[0])
+	got := n.TakeReady().CommittedEntries
+	c.Check(len(got) == 1, "the entry 1/1 to apply, and not yet 2/1", "%s", formatEntries(got))
+}
