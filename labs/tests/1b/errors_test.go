@@ -351,7 +351,7 @@ func TestRegionErrorsAreReported(t *testing.T) {
 // A failed read returns no bytes. To decode them would report a failed disk as a damaged value.
 func TestReadErrorIsNotReplaced(t *testing.T) {
 	h := newHarness(t, reported)
-	h.store.getErr = errDisk
+	h.store.getErr, h.store.itErr = errDisk, errDisk
 	h.step("every read of a snapshot fails")
 	if _, _, failed := h.get("", "a"); !strings.Contains(failed.String(), errDisk.Error()) {
 		h.fail("the error of the snapshot: "+errDisk.Error(), failed.String())

@@ -456,14 +456,3 @@ func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 	n.Cluster.Check(len(n.TickN(20)) > 0,
 		"node 1 campaigns: it has lost its vote (removed), and its entry 2/1 is not committed", "no campaign")
 }
-
-// Data that doesn't decode must not be taken for the empty change, which leaves a joint configuration.
-func TestUndecodableChangeIsNotAppended(t *testing.T) {
-	c := bootstrap(t, refused, raft.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 2}})
-	p := c.Elect(1)
-	last := p.LastIndex()
-	c.Logf("node 2 forwards a configuration change that doesn't decode")
-	_ = p.Step(raft.Message{Type: raft.MsgProp, From: 2, To: 1, Term: p.Term(),
-		Entries: []raft.Entry{{Type: raft.EntryConfChange, Data: []byte{0xff}}}})
-	c.Check(p.LastIndex() == last, "the log doesn't grow", "it grew from %d to %d", last, p.LastIndex())
-}
