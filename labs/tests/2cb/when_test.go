@@ -438,3 +438,14 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 			c.Store(3).Get(fmt.Sprint("b", i)))
 	}
 }
+
+// Raft would forward the proposal. But only the leader knows which entries the other peers still need.
+func TestFollowerForwardsNoCompaction(t *testing.T) {
+	c, leader := newCluster(t, oneProposal)
+	for i := range 30 {
+		leader.MustPut("a", fmt.Sprint(i))
+	}
+	c.Tick(2, c.Store(2))
+	sent := c.SentBy(c.Store(2), raft.MsgProp)
+	c.Check(len(sent) == 0, "store 2 proposes nothing, because it doesn't lead", "it forwards %d proposals to the leader", len(sent))
+}

@@ -69,6 +69,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			defer snap.Close() // if the call panics, the engine must not wait for the snapshot
 			disk := &spy.Snapshot{Snapshot: snap, FailAt: failAt, Once: true}
 			err = call(disk)
 			open := disk.Open
