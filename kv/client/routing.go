@@ -108,6 +108,9 @@ func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string, req request, err error) outcome {
 	var un unsent
 	sent := !errors.As(err, &un)
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done() // the store may cancel the call just before the timer of ctx fires
+	}
 	if ctx.Err() != nil {
 		return outcome{err: ctx.Err(), undetermined: sent}
 	}

@@ -69,8 +69,11 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	if err != nil {
 		return nil, err
 	}
-	// Consecutive requests use the same connection, so that they can share a frame or a packet.
-	conn := s.conns[s.next.Add(1)/maxFrameRequests%uint64(len(s.conns))]
+	turn := s.next.Add(1)
+	if cs.opts.Batch {
+		turn /= maxFrameRequests // consecutive requests use the same connection, so that they can share a frame
+	}
+	conn := s.conns[turn%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)
 	}
