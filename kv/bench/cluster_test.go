@@ -28,8 +28,8 @@ type system struct {
 	put      func(c int, key, value []byte) error
 	get      func(c int, key []byte) error // linearizable
 	getStale func(c int, key []byte) error // of whatever the asked member has; nil: there is no such read
-	// transact reads keys and writes them in one transaction. It reports false if a write conflict aborts the transaction.
-	transact func(c int, keys [][]byte) (committed bool, err error)
+	// transact writes keys in one transaction, after reading them if w says so. It reports false after a write conflict.
+	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
 }
 
 // load writes all keys.

@@ -111,16 +111,22 @@ func startEtcd(b *testing.B) *system {
 	sys.getStale = func(c int, key []byte) error {
 		return found(clients[c%connections].Get(ctx, string(key), clientv3.WithSerializable()))
 	}
-	sys.transact = func(c int, keys [][]byte) (bool, error) { return etcdTransact(ctx, clients[c%connections], keys) }
+	sys.transact = func(c int, w workload, keys [][]byte) (bool, error) {
+		return etcdTransact(ctx, clients[c%connections], w, keys)
+	}
 	sys.load(b)
 	return sys
 }
 
 // etcdTransact reads keys with one Txn. A second Txn writes them if their revisions are still the same.
-func etcdTransact(ctx context.Context, c *clientv3.Client, keys [][]byte) (committed bool, err error) {
+func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]byte) (committed bool, err error) {
 	var gets, puts []clientv3.Op
 	for _, k := range keys {
 		gets, puts = append(gets, clientv3.OpGet(string(k))), append(puts, clientv3.OpPut(string(k), string(value())))
+	}
+	if !w.reads {
+		_, err := c.Txn(ctx).Then(puts...).Commit()
+		return err == nil, err
 	}
 	read, err := c.Txn(ctx).Then(gets...).Commit()
 	if err != nil {

@@ -23,10 +23,11 @@ import (
 type workload struct {
 	keys         int    // of a transaction; from the two regions in turn
 	distribution string // uniform or zipfian
+	reads        bool   // a transaction reads its keys before it writes them
 }
 
 var (
-	workloads  = []workload{{1, "uniform"}, {1, "zipfian"}, {4, "uniform"}, {4, "zipfian"}}
+	workloads  = []workload{{1, "uniform", false}, {1, "uniform", true}, {1, "zipfian", true}, {4, "uniform", true}, {4, "zipfian", true}}
 	txnClients = []int{1, 16, 64}
 	modes      = []struct {
 		name string
@@ -34,7 +35,12 @@ var (
 	}{{"two-phase", client.TwoPhase}, {"async", client.AsyncCommit}, {"one-phase", client.OnePhase}}
 )
 
-func (w workload) String() string { return fmt.Sprintf("%d-%s", w.keys, w.distribution) }
+func (w workload) String() string {
+	if w.reads {
+		return fmt.Sprintf("update %d, %s", w.keys, w.distribution)
+	}
+	return fmt.Sprintf("write %d, %s", w.keys, w.distribution)
+}
 
 // chooser returns a function that draws the keys of a transaction from all, which are sorted. Each half of them is one region.
 func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
@@ -55,7 +61,7 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	}
 }
 
-// BenchmarkTransactions measures transactions that read their keys and then write them, with three replicas. An aborted transaction
+// BenchmarkTransactions measures transactions with three replicas. An aborted transaction
 // is counted and not repeated. At the end it prints the medians of all rounds as the table that doc/measurements.md has.
 func BenchmarkTransactions(b *testing.B) {
 	var all [][]byte
@@ -94,16 +100,18 @@ func BenchmarkTransactions(b *testing.B) {
 }
 
 // transactWith returns system.transact for our stores.
-func transactWith(ctx context.Context, c *client.Client, mode client.CommitMode) func(int, [][]byte) (bool, error) {
-	return func(_ int, keys [][]byte) (bool, error) {
+func transactWith(ctx context.Context, c *client.Client, mode client.CommitMode) func(int, workload, [][]byte) (bool, error) {
+	return func(_ int, w workload, keys [][]byte) (bool, error) {
 		t, err := c.Begin(ctx)
 		if err != nil {
 			return false, err
 		}
 		defer t.Rollback()
 		t.Mode = mode
-		if _, err := t.BatchGet(ctx, keys); err != nil {
-			return false, err
+		if w.reads {
+			if _, err := t.BatchGet(ctx, keys); err != nil {
+				return false, err
+			}
 		}
 		if err := setAll(t, keys, value()); err != nil {
 			return false, err
@@ -141,7 +149,7 @@ func (t *table) measureTransactions(b *testing.B, round int, name string, w work
 		}
 		var aborts atomic.Int64
 		p := run(b, clients, func(c, _ int) error {
-			committed, err := s.transact(c, choose[c]())
+			committed, err := s.transact(c, w, choose[c]())
 			if !committed {
 				aborts.Add(1)
 			}
@@ -155,10 +163,10 @@ func (t *table) measureTransactions(b *testing.B, round int, name string, w work
 
 // printTransactions prints a Markdown table. A cell has commits per second, the median latency, and the share of aborts.
 func (t *table) printTransactions() {
-	fmt.Println("| keys | distribution | clients | etcd | two-phase | async | one-phase |\n|---|---|---|---|---|---|---|")
+	fmt.Println("| keys | clients | etcd | two-phase | async | one-phase |\n|---|---|---|---|---|---|")
 	for _, w := range workloads {
 		for _, clients := range txnClients {
-			fmt.Printf("| %d | %s | %d |", w.keys, w.distribution, clients)
+			fmt.Printf("| %v | %d |", w, clients)
 			for _, name := range []string{"etcd", "two-phase", "async", "one-phase"} {
 				if r := t.find(name, w.String(), clients); r != nil {
 					fmt.Printf(" %.0f/s, %.2f ms, %.0f %%",
