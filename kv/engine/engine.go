@@ -101,10 +101,10 @@ type Engine interface {
 	// Snapshot returns a view of everything that was written before the call. The caller must Close it. Error: ErrClosed.
 	Snapshot() (Snapshot, error)
 
-	// Write applies the operations of b, in order and atomically. The engine copies what it keeps, so the caller may change,
-	// reset and write b again. An empty batch with Synced makes earlier writes durable. Errors: ErrClosed, ErrTooLarge,
-	// ErrEmptyKey, ErrUnknownCF; then nothing was written. An error of the disk ends the process. The simulated disk returns
-	// its error instead, and ErrFailed for every later Write.
+	// Write applies the operations of b, in order and atomically. The engine does not keep b, so the caller may change, reset and
+	// write it again. An empty batch with Synced makes earlier writes durable. Errors: ErrClosed, ErrTooLarge, ErrEmptyKey,
+	// ErrUnknownCF; then nothing was written. An error of the disk ends the process. The simulated disk returns its error instead,
+	// and ErrFailed for every later Write.
 	Write(b *Batch, d Durability) error
 
 	// ApproximateSize estimates the size in bytes of the pairs of cf in [start, end), precisely enough to decide whether to split.

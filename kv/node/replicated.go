@@ -53,7 +53,9 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	}
 	tuning, _ := n.cfg.tuning() // check has accepted it
 	// The raft log is the redo log of the data, so the engine needs no write-ahead log.
-	data, err := n.openEngine(n.dir.Engine(), open.Options{Unlogged: true, SeparateValues: !tuning.valuesInTables, Advice: ReplaceAdvice})
+	data, err := n.openEngine(n.dir.Engine(), open.Options{
+		Unlogged: true, WriteBuffer: !tuning.noWriteBuffer, SeparateValues: !tuning.valuesInTables, Advice: ReplaceAdvice,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ type tuning struct {
 	frameBytes      int
 	logInEngine     bool
 	valuesInTables  bool
+	noWriteBuffer   bool
 	asyncApply      bool
 	asyncLogWrites  bool
 }
@@ -30,7 +31,7 @@ var switches = map[string]func(*tuning){
 	"pipelining":           func(t *tuning) { t.raft.MaxInflightMessages = 1 },
 	"parallel-append":      func(t *tuning) { t.raft.SequentialAppend = true },
 	"lazy-commit":          func(t *tuning) { t.raft.EagerCommit = true },
-	"batched-apply":        func(t *tuning) { t.raft.MaxApplyBytes = 1 },
+	"batched-apply":        func(t *tuning) { t.raft.MaxApplyBytes, t.noWriteBuffer = 1, true },
 	"segmented-log":        func(t *tuning) { t.logInEngine = true },
 	"key-value-separation": func(t *tuning) { t.valuesInTables = true },
 	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },

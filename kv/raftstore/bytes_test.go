@@ -75,7 +75,7 @@ func (f *countingFile) SyncData() error { return nil }
 // singleStore runs a store whose region has no other replica. It writes as many bytes as each store of a replicated region would.
 func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	t.Helper()
-	data, err := pebble.Open(t.TempDir(), pebble.Options{FS: dataFS, Unlogged: true, SeparateValues: true})
+	data, err := pebble.Open(t.TempDir(), pebble.Options{FS: dataFS, Unlogged: true, WriteBuffer: true, SeparateValues: true})
 	require.NoError(t, err)
 	log, err := segment.Open(t.TempDir(), segment.Options{FS: logFS})
 	require.NoError(t, err)

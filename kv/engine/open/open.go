@@ -33,7 +33,7 @@ func Check(name string) error {
 	return nil
 }
 
-// Options of an engine. Badger ignores Unlogged, ShortLived and SeparateValues.
+// Options of an engine. Badger ignores Unlogged, WriteBuffer, ShortLived and SeparateValues.
 type Options = pebble.Options
 
 // Open opens the engine called name in dir. It creates the directory if it is missing; its parent must exist. Errors, each of

@@ -22,12 +22,12 @@ func in(dir string) enginetest.Open {
 
 func TestConformance(t *testing.T) { enginetest.Run(t, fresh) }
 
-// Without a log the contract is the same: a synced write flushes the memory table.
+// With the options of a replica the contract is the same: a synced write flushes the memory table, and a read drains the write buffer.
 func TestConformanceUnlogged(t *testing.T) {
 	enginetest.Run(t, func(t testing.TB) enginetest.Open {
 		dir := enginetest.MemoryDir(t)
 		return func() (engine.Engine, error) {
-			return pebble.Open(dir, pebble.Options{Unlogged: true, SeparateValues: true})
+			return pebble.Open(dir, pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true})
 		}
 	})
 }

@@ -5,8 +5,8 @@
 //	                    │
 //	                   fs.go ─► file system: an error of the disk ends the process
 //
-// Concurrent writes share a sync. A range delete is one entry, however many keys it covers. Open checks the manifest,
-// because pebble mistakes damage there for a torn write (manifest.go).
+// Concurrent writes share a sync, and writes without one can gather in a buffer (buffer.go). A range delete is one entry, however
+// many keys it covers. Open checks the manifest, because pebble mistakes damage there for a torn write (manifest.go).
 //
 // A fresh store takes some KiB of disk. Memory is bounded by the cache and the memory tables (options.go).
 //

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"slices"
 	"strings"
 	"syscall"
@@ -27,6 +28,8 @@ type Engine struct {
 	gate gate.Gate
 
 	unlogged bool // Options.Unlogged
+	buffers  bool // Options.WriteBuffer
+	buffer   writeBuffer
 	stalls   stalls
 }
 
@@ -46,7 +49,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
-	e := &Engine{dir: dir, lock: lock, unlogged: opts.Unlogged}
+	e := &Engine{dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
 	if err = checkManifest(opts.FS, dir); err == nil {
 		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock, &e.stalls))
 	}
@@ -78,6 +81,12 @@ func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 
 // apply writes a batch to pebble, durably if d is engine.Synced.
 func (e *Engine) apply(b *engine.Batch, d engine.Durability) error {
+	if d == engine.Buffered && e.buffers {
+		return e.addToBuffer(b)
+	}
+	if err := e.drainBuffer(); err != nil {
+		return err
+	}
 	if d == engine.Synced && e.unlogged {
 		return errors.Join(e.commit(b, pebble.NoSync), e.sync())
 	}
@@ -100,8 +109,8 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 		return nil
 	}
 	pb := e.db.NewBatchWithSize(b.Size())
-	for _, op := range sortedOps(b) {
-		if err := stage(pb, *op); err != nil {
+	for op := range sortedOps(b) {
+		if err := stage(pb, op); err != nil {
 			return errors.Join(err, pb.Close())
 		}
 	}
@@ -111,18 +120,32 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	return pb.Close()
 }
 
-// sortedOps returns the operations of a batch in the order of their keys, because the memory table starts the search for each key
-// at the previous key. Operations on the same key keep their order. A batch that deletes a range is not sorted.
-func sortedOps(b *engine.Batch) []*engine.Op {
+// sortedOps yields the operations of a batch in the order of their keys, because the memory table starts the search for each key
+// at the previous key. Of several operations on a key it yields only the last. A batch that deletes a range stays as it is.
+func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
-	sorted := make([]*engine.Op, len(ops)) // pointers are faster to move
-	for i := range ops {
-		sorted[i] = &ops[i]
+	if slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
+		return b.Ops()
 	}
-	if !slices.ContainsFunc(sorted, func(op *engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
-		slices.SortStableFunc(sorted, func(x, y *engine.Op) int { return cmp.Or(cmp.Compare(x.CF, y.CF), bytes.Compare(x.Key, y.Key)) })
+	compareKeys := func(i, j int) int {
+		if ops[i].CF != ops[j].CF {
+			return cmp.Compare(ops[i].CF, ops[j].CF)
+		}
+		return bytes.Compare(ops[i].Key, ops[j].Key)
 	}
-	return sorted
+	order := make([]int, len(ops)) // indexes are faster to move
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(compareKeys(i, j), j-i) }) // the last operation on a key comes first
+	order = slices.CompactFunc(order, func(i, j int) bool { return compareKeys(i, j) == 0 })
+	return func(yield func(engine.Op) bool) {
+		for _, i := range order {
+			if !yield(ops[i]) {
+				return
+			}
+		}
+	}
 }
 
 // stage adds op to a pebble batch. Keys and values are copied directly into the batch's buffer.
@@ -152,7 +175,7 @@ func (e *Engine) Close() error {
 	if err := e.gate.Shut(); err != nil {
 		return err
 	}
-	if err := errors.Join(e.sync(), e.db.Close(), e.lock.Close()); err != nil {
+	if err := errors.Join(e.drainBuffer(), e.sync(), e.db.Close(), e.lock.Close()); err != nil {
 		return fmt.Errorf("close %s: %w", e.dir, err)
 	}
 	return nil

@@ -25,6 +25,10 @@ type Options struct {
 	// which is slow.
 	Unlogged bool
 
+	// WriteBuffer gathers Buffered writes until the next read or sync, or until they are many. Then they cost less processor time
+	// (buffer.go).
+	WriteBuffer bool
+
 	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets larger memory tables, so
 	// that most of it never becomes a table on disk.
 	ShortLived bool

@@ -32,6 +32,9 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 }
 
 func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
+	if err := e.drainBuffer(); err != nil {
+		return 0, err
+	}
 	onDisk, err := e.db.EstimateDiskUsage(lower, upper)
 	if err != nil {
 		return 0, err

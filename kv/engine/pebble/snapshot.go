@@ -27,6 +27,10 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
 	}
+	if err := e.drainBuffer(); err != nil {
+		e.gate.Leave()
+		return nil, fmt.Errorf("write a batch to %s: %w", e.dir, err)
+	}
 	return &snapshot{e: e, snap: e.db.NewSnapshot(), iterators: map[*iterator]struct{}{}}, nil
 }
 

@@ -100,7 +100,7 @@ func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 7))
 			disk := vfs.NewCrashableMem()
-			e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true})
+			e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: seed >= 2})
 			must(t, err)
 			synced := 0
 			const writes = 200
@@ -132,7 +132,7 @@ func TestUnloggedSyncIsDurable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := vfs.NewCrashableMem()
-			e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true})
+			e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: true})
 			must(t, err)
 			buffered(t, e, 0, 10)
 			must(t, sync(e))

@@ -1,0 +1,48 @@
+// The write buffer: small writes gather in it, and go into the memory table as one sorted batch.
+//
+// Each insert into the memory table searches a skip list, and most steps of that search miss the processor's cache. In a sorted batch
+// the search starts at the previous key, so the more keys a batch has, the less each one costs.
+
+package pebble
+
+import (
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"tinykv/kv/engine"
+)
+
+// bufferBytes is the size at which the buffer is drained. A reader may have to wait for that, so it should take only a few
+// milliseconds.
+const bufferBytes = 512 << 10
+
+// writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync drains it first, so callers can't tell
+// that it exists.
+type writeBuffer struct {
+	mu    sync.Mutex // guards batch; is held until a drained batch is visible
+	batch engine.Batch
+}
+
+// addToBuffer adds a write to the buffer, and drains the buffer if it is full.
+func (e *Engine) addToBuffer(b *engine.Batch) error {
+	e.buffer.mu.Lock()
+	e.buffer.batch.Append(b)
+	full := e.buffer.batch.Size() >= bufferBytes
+	e.buffer.mu.Unlock()
+	if full {
+		return e.drainBuffer()
+	}
+	return nil
+}
+
+// drainBuffer passes all writes in the buffer to pebble, as one atomic batch.
+func (e *Engine) drainBuffer() error {
+	e.buffer.mu.Lock()
+	defer e.buffer.mu.Unlock()
+	if err := e.commit(&e.buffer.batch, pebble.NoSync); err != nil {
+		return err
+	}
+	e.buffer.batch.Reset()
+	return nil
+}
