@@ -26,7 +26,7 @@ type Options struct {
 	Replicas       int           // of each region, an odd number (max-replicas); 0: 3
 	LocationLabels []string      // keys of the labels that locate a store, from the largest failure domain to the smallest (location-labels)
 	DownAfter      time.Duration // a store that is silent for this long is lost (max-store-down-time); 0: 30 minutes
-	AddLimit       int           // replicas that a store receives at a time; 0: 4
+	AddLimit       int           // replicas that a store receives at a time (max-snapshot-count); 0: 2
 
 	MaxMergeMiB        uint64        // two neighbours below this size merge (max-merge-region-size); 0: no merges
 	SplitMergeInterval time.Duration // how long after its split a region does not merge (split-merge-interval); 0: an hour
@@ -71,7 +71,7 @@ func New(opts Options, now int64) *Balancer {
 func (b *Balancer) SetOptions(opts Options) {
 	opts.Replicas = cmp.Or(opts.Replicas, 3)
 	opts.DownAfter = cmp.Or(opts.DownAfter, 30*time.Minute)
-	opts.AddLimit = cmp.Or(opts.AddLimit, 4)
+	opts.AddLimit = cmp.Or(opts.AddLimit, 2)
 	opts.SplitMergeInterval = cmp.Or(opts.SplitMergeInterval, time.Hour)
 	b.opts = opts
 }

@@ -191,6 +191,7 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 		{"DELETE /schedulers/balance-leader-scheduler", "400 .*pause all"},
 		{`POST /config {"max-replicas": 4, "location-labels": "zone"}`, "400 .*odd number"},
 		{`POST /config {"max-replicas": 5, "x": 1}`, "400 .*no setting"},
+		{`POST /config {"max-snapshot-count": 0}`, "400 .*at least 1"},
 		{`POST /config {"max-store-down-time": 5}`, "400 .*duration"},
 		{`POST /config {"location-labels": ["zone"]}`, "400 .*zone,host"},
 	} {

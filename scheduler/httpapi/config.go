@@ -21,6 +21,7 @@ func sections(s server.State) map[string]map[string]any {
 		"replication": {"max-replicas": o.Replicas, "location-labels": strings.Join(o.LocationLabels, ",")},
 		"schedule": {
 			"max-store-down-time":   o.DownAfter.String(),
+			"max-snapshot-count":    o.AddLimit,
 			"max-merge-region-size": o.MaxMergeMiB,
 			"split-merge-interval":  o.SplitMergeInterval.String(),
 		},

@@ -21,9 +21,9 @@ const minStoreDownTime = 20 * time.Second
 
 var labelKey = regexp.MustCompile(`^[\w./-]+$`)
 
-// DefaultBalance returns PD's defaults.
+// DefaultBalance returns PD's defaults, except for AddLimit. PD allows more snapshots at a time, but also limits their rate.
 func DefaultBalance() balance.Options {
-	return balance.Options{Replicas: 3, DownAfter: 30 * time.Minute, MaxMergeMiB: 20, SplitMergeInterval: time.Hour}
+	return balance.Options{Replicas: 3, DownAfter: 30 * time.Minute, AddLimit: 2, MaxMergeMiB: 20, SplitMergeInterval: time.Hour}
 }
 
 // BalanceFlags returns flags that change o. Its present values are their defaults.
@@ -33,6 +33,7 @@ func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
 		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
 	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter, "how long a store may be silent before its replicas are replaced")
+	flags.IntVar(&o.AddLimit, "max-snapshot-count", o.AddLimit, "replicas that a store receives at a time; more move faster, and slow clients down")
 	flags.Uint64Var(&o.MaxMergeMiB, "max-merge-region-size", o.MaxMergeMiB, "neighbours that both have fewer `MiB` merge; 0: none do")
 	flags.DurationVar(&o.SplitMergeInterval, "split-merge-interval", o.SplitMergeInterval, "how long after its split a region does not merge")
 	return flags
@@ -45,6 +46,8 @@ func CheckBalance(o balance.Options) error {
 		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures", o.Replicas)
 	case o.DownAfter < minStoreDownTime:
 		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)
+	case o.AddLimit < 1:
+		return fmt.Errorf("--max-snapshot-count %d: use at least 1, or no lost replica is ever replaced", o.AddLimit)
 	case o.SplitMergeInterval <= 0:
 		return fmt.Errorf("--split-merge-interval %v: use a time such as 1h", o.SplitMergeInterval)
 	case slices.ContainsFunc(o.LocationLabels, func(key string) bool { return !labelKey.MatchString(key) }):
