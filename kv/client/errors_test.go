@@ -194,6 +194,22 @@ func TestUnsentWriteIsRetriedOnAnotherStore(t *testing.T) {
 	}
 }
 
+// Each region that a dead store has led costs its clients one failed attempt. That must not cost a delay as well.
+func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newTestCluster(t)
+		c := cluster.client(t, client.Options{})
+		cluster.syncScheduler()
+		cluster.set(func() {
+			cluster.leaders[1] = 2
+			delete(cluster.listeners, storeAddr(1))
+		})
+		begun := time.Now()
+		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
+		assert.Zero(t, time.Since(begun))
+	})
+}
+
 // During an election the other peers first name the dead leader, then none, and then the new one.
 func TestWriteIsRetriedUntilALeaderIsElected(t *testing.T) {
 	cluster := newTestCluster(t)

@@ -115,8 +115,8 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		codes.Unauthenticated:
 		return outcome{err: fmt.Errorf("%w: %w", ErrRefused, text)}
 	}
-	c.markUnreachable(at)
-	return outcome{err: text, retry: true, undetermined: sent, reason: unreachable}
+	c.markUnreachable(at) // the next attempt goes to another store, so the first one needs no delay
+	return outcome{err: text, retry: true, undetermined: sent, reason: unreachable, noBackoff: true}
 }
 
 // wait waits before the next attempt. With noBackoff, the first retry for each reason has no delay.
