@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,13 +26,14 @@ var clientCounts = []int{1, 16, 100}
 // key is the i-th key: 16 bytes. Consecutive values of i give keys that are far apart.
 func key(i int) []byte { return fmt.Appendf(nil, "%016x", uint64(i%keys)*0x9E3779B97F4A7C15) }
 
-func value() []byte {
+// value returns the value of all puts, which must not be changed.
+var value = sync.OnceValue(func() []byte {
 	v := make([]byte, valueSize)
 	for i := range v {
 		v[i] = byte('a' + i*7%26)
 	}
 	return v
-}
+})
 
 // store is what is measured: the same two operations at every layer.
 type store struct {

@@ -27,6 +27,8 @@ const (
 	// maxFrameBytes is the size at which a frame gets no more requests. A frame above a store's limit for a message would break the
 	// stream, with all requests on it.
 	maxFrameBytes = 1 << 20
+	// limitSharing is the time in which all new requests get the same timer.
+	limitSharing = 50 * time.Millisecond
 )
 
 // frames is the stream on one connection. It is opened by the first request, and again after it has failed.
@@ -41,6 +43,9 @@ type frames struct {
 	nextID   uint64
 	inFlight map[uint64]*pending // requests without a response, by id
 	stream   *frameStream        // nil: not open
+
+	limit      context.Context // see attemptLimit
+	limitBegun time.Time
 }
 
 type frameStream struct {
@@ -71,8 +76,12 @@ func newFrames(kv tikvpb.TikvClient) *frames {
 
 // send queues a request and waits for its response.
 func (f *frames) send(ctx context.Context, req request) (response, error) {
-	timer := time.NewTimer(req.timeout(ctx)) // costs much less than a context
-	defer timer.Stop()
+	ctx, cancel := withDeadline(ctx)
+	defer cancel()
+	limit := f.ctx
+	if !req.slow {
+		limit = f.attemptLimit()
+	}
 	p := &pending{ctx: ctx, req: req, result: make(chan result, 1)}
 	queue := f.queue // nil once the request is queued
 	select {         // the queue usually has room, and this is cheaper than the select below
@@ -86,14 +95,28 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 			queue = nil
 		case a := <-p.result:
 			return a.res, a.err
-		case <-timer.C:
-			return nil, f.cancelRequest(p, status.FromContextError(context.DeadlineExceeded).Err())
 		case <-ctx.Done():
 			return nil, f.cancelRequest(p, status.FromContextError(ctx.Err()).Err())
-		case <-f.ctx.Done():
-			return nil, f.cancelRequest(p, ErrClosed)
+		case <-limit.Done():
+			if f.ctx.Err() != nil {
+				return nil, f.cancelRequest(p, ErrClosed)
+			}
+			return nil, f.cancelRequest(p, status.FromContextError(context.DeadlineExceeded).Err())
 		}
 	}
+}
+
+// attemptLimit returns a context that ends after attemptTimeout, or up to limitSharing earlier, and when the connection is closed. A
+// timer for each request would cost a tenth of the client's processor time.
+func (f *frames) attemptLimit() context.Context {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.limitBegun) >= limitSharing {
+		ctx, cancel := context.WithCancel(f.ctx)
+		time.AfterFunc(attemptTimeout, cancel)
+		f.limit, f.limitBegun = ctx, time.Now()
+	}
+	return f.limit
 }
 
 // cancelRequest gives a request up, and returns the error for its caller.

@@ -77,7 +77,7 @@ type batchSession struct {
 // pendingRequest is a request that was not started yet.
 type pendingRequest struct {
 	id      uint64
-	request *batchRequest
+	command frameCommand
 	limit   *sharedLimit
 }
 
@@ -144,12 +144,12 @@ func (b *batchSession) start(frame *batchFrame) error {
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
 		}
-		_, message := commandOf(req)
-		if millis := contextOf(message).GetMaxExecutionDurationMs(); limit == nil || limit.millis != millis {
+		c := commandOf(req)
+		if millis := contextOf(c.message).GetMaxExecutionDurationMs(); limit == nil || limit.millis != millis {
 			limit.release()
 			limit = newSharedLimit(ctx, millis)
 		}
-		b.assign(pendingRequest{frame.GetRequestIds()[i], req, limit.share()})
+		b.assign(pendingRequest{frame.GetRequestIds()[i], c, limit.share()})
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (b *batchSession) assign(p pendingRequest) {
 // run executes one request and queues its response.
 func (b *batchSession) run(p pendingRequest) {
 	defer func() { <-b.inFlight }()
-	resp, memory := b.server.dispatch(p.limit.ctx, p.request)
+	resp, memory := b.server.dispatch(p.limit.ctx, p.command)
 	p.limit.release()
 	b.responses <- pendingResponse{p.id, resp, memory}
 }

@@ -149,7 +149,7 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 		req := &batchRequest{}
 		m := req.ProtoReflect()
 		m.Set(command, m.NewField(command))
-		resp, _ := server.dispatch(t.Context(), req)
+		resp, _ := server.dispatch(t.Context(), commandOf(req))
 		answer := resp.ProtoReflect()
 		answered := answer.WhichOneof(answer.Descriptor().Oneofs().ByName("cmd"))
 		if !assert.NotNil(t, answered, "the response to %s is %v", command.Name(), resp) ||
@@ -212,7 +212,7 @@ func FuzzRequests(f *testing.F) {
 		server := New(storage, Options{})
 		req := &batchRequest{}
 		if proto.Unmarshal(data, req) == nil {
-			server.dispatch(t.Context(), req)
+			server.dispatch(t.Context(), commandOf(req))
 		}
 		// Decode the same bytes as each command.
 		commands := req.ProtoReflect().Descriptor().Oneofs().ByName("cmd").Fields()
@@ -222,7 +222,7 @@ func FuzzRequests(f *testing.F) {
 			field := m.NewField(commands.Get(i))
 			if proto.Unmarshal(data, field.Message().Interface()) == nil {
 				m.Set(commands.Get(i), field)
-				resp, _ := server.dispatch(t.Context(), req)
+				resp, _ := server.dispatch(t.Context(), commandOf(req))
 				assert.NotNil(t, resp.GetCmd(), "no response to %v", req)
 			}
 		}

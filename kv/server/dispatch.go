@@ -18,35 +18,43 @@ type (
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The returned memory stays reserved
 // until the response is sent. The error of a failed request is in the response. For an unknown command the response is empty.
-func (s *Server) dispatch(ctx context.Context, req *batchRequest) (*batchResponse, *requestMemory) {
+func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *requestMemory) {
 	resp := &batchResponse{}
-	command, message := commandOf(req)
-	if command == nil {
+	if c.field == nil {
 		return resp, &requestMemory{}
 	}
-	answer, memory, err := s.serve(ctx, string(command.Name()), message,
-		func(ctx context.Context) (any, error) { return s.route(ctx, req) })
-	field := resp.ProtoReflect().Descriptor().Fields().ByNumber(command.Number())
+	answer, memory, err := s.serve(ctx, string(c.field.Name()), c.message,
+		func(ctx context.Context) (any, error) { return s.route(ctx, c.request) })
+	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
 		resp.ProtoReflect().Set(field, protoreflect.ValueOfMessage(answer.ProtoReflect()))
 		return resp, memory
 	case field != nil:
-		setError(resp.ProtoReflect().Mutable(field).Message(), err, message)
+		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}
 	return resp, &requestMemory{}
 }
 
-var commands = (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd")
+var (
+	commands       = (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd")
+	responseFields = (&batchResponse{}).ProtoReflect().Descriptor().Fields()
+)
 
-// commandOf returns the field that a request has set, and its value; nil for an unknown command.
-func commandOf(req *batchRequest) (protoreflect.FieldDescriptor, proto.Message) {
+// frameCommand is a request of a frame, with the field that it has set and the value of that field. Both are nil for an unknown command.
+type frameCommand struct {
+	request *batchRequest
+	field   protoreflect.FieldDescriptor
+	message proto.Message
+}
+
+func commandOf(req *batchRequest) frameCommand {
 	m := req.ProtoReflect()
-	command := m.WhichOneof(commands)
-	if command == nil {
-		return nil, nil
+	field := m.WhichOneof(commands)
+	if field == nil {
+		return frameCommand{request: req}
 	}
-	return command, m.Get(command).Message().Interface()
+	return frameCommand{req, field, m.Get(field).Message().Interface()}
 }
 
 // route calls the handler of the request's command. Errors: errUnimplemented, those of the handler.

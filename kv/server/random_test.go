@@ -26,7 +26,7 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 			req := &batchRequest{}
 			command := commands.Get(random.IntN(commands.Len()))
 			fill(random, req.ProtoReflect().Mutable(command).Message())
-			resp, memory := server.dispatch(t.Context(), req)
+			resp, memory := server.dispatch(t.Context(), commandOf(req))
 			memory.release()
 			require.True(t, resp.ProtoReflect().Has(resp.ProtoReflect().Descriptor().Fields().ByNumber(command.Number())),
 				"seed %d: the response to %s is %s", seed, prototext.Format(req), prototext.Format(resp))
