@@ -8,7 +8,7 @@ import (
 	"context"
 	"iter"
 	"maps"
-	"slices"
+	"sort"
 	"sync"
 
 	"tinykv/kv/engine"
@@ -76,14 +76,22 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 }
 
 // forgetOthers forgets the regions that another store leads: this store doesn't count their writes. The parts of a split have no
-// leader at first, and are kept. The views are in the order of the region ids.
+// leader at first, and are kept.
 func (s *regionSizes) forgetOthers(views []replica.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.regions, func(id uint64, _ measuredSize) bool {
-		i, known := slices.BinarySearchFunc(views, id, func(v replica.View, id uint64) int { return cmp.Compare(v.Region.ID, id) })
-		return !known || !views[i].Leads() && views[i].Leader != (region.Peer{})
+		v := findView(views, id)
+		return v == nil || !v.Leads() && v.Leader != (region.Peer{})
 	})
+}
+
+// findView returns the view of a region, or nil. The views are in the order of the region ids.
+func findView(views []replica.View, id uint64) *replica.View {
+	if i, found := sort.Find(len(views), func(i int) int { return cmp.Compare(id, views[i].Region.ID) }); found {
+		return &views[i]
+	}
+	return nil
 }
 
 // sampleKeys is how many pairs are sampled to estimate the average size of a pair.

@@ -42,14 +42,11 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 }
 
 func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
-	views := s.Views()
-	i := slices.IndexFunc(views, func(v replica.View) bool {
-		return v.Region.ID == o.RegionID && v.Leads() && v.Region.Epoch == o.Epoch
-	})
-	if i < 0 {
+	v := findView(s.Views(), o.RegionID)
+	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
 		return nil // the scheduler learns of the change from a heartbeat
 	}
-	rc := s.Context(&views[i])
+	rc := s.Context(v)
 	switch o.Kind {
 	case client.AddLearner:
 		return s.ChangePeer(ctx, rc, raft.ConfChangeAddLearner, o.Peer)

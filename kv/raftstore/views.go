@@ -103,14 +103,18 @@ func (v *views) all() []replica.View {
 	if last := v.sorted.Load(); last != nil && last.version == version {
 		return last.views
 	}
-	var all []replica.View
+	var newest []*replica.View // a view is large, so it is copied only once
 	v.regions.Range(func(_, c any) bool {
 		if view := c.(*cell).view.Load(); view != nil {
-			all = append(all, *view)
+			newest = append(newest, view)
 		}
 		return true
 	})
-	slices.SortFunc(all, func(a, b replica.View) int { return cmp.Compare(a.Region.ID, b.Region.ID) })
+	slices.SortFunc(newest, func(a, b *replica.View) int { return cmp.Compare(a.Region.ID, b.Region.ID) })
+	all := make([]replica.View, len(newest))
+	for i, view := range newest {
+		all[i] = *view
+	}
 	v.sorted.Store(&sortedViews{version, all})
 	return all
 }
