@@ -199,13 +199,12 @@ func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t)
 		c := cluster.client(t, client.Options{})
-		cluster.syncScheduler()
-		cluster.set(func() {
-			cluster.leaders[1] = 2
-			delete(cluster.listeners, storeAddr(1))
-		})
-		begun := time.Now()
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
+		cluster.set(func() { cluster.leaders[1] = 2 })
+		cluster.stop[storeAddr(1)]()
+		begun := time.Now()
+		_, _, err := c.Raw().Get(t.Context(), []byte("a"))
+		require.NoError(t, err)
 		assert.Zero(t, time.Since(begun))
 	})
 }
