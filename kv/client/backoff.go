@@ -37,11 +37,11 @@ var backoffRanges = [numReasons]backoffRange{
 // backoff counts the attempts of one call. Delays double, and are drawn at random from the upper half of their range, so that
 // clients that failed together don't return together.
 type backoff struct {
-	rng      *rand.Rand
+	source   rand.PCG
 	attempts [numReasons]int
 }
 
-func newBackoff(seed uint64) *backoff { return &backoff{rng: rand.New(rand.NewPCG(seed, 0))} }
+func newBackoff(seed uint64) *backoff { return &backoff{source: *rand.NewPCG(seed, 0)} }
 
 // next returns the delay before the next attempt. It is at least hint, the store's suggestion.
 func (b *backoff) next(reason retryReason, hint time.Duration) time.Duration {
@@ -49,5 +49,5 @@ func (b *backoff) next(reason retryReason, hint time.Duration) time.Duration {
 	full := r.min << min(b.attempts[reason], 20)
 	full = min(full, r.max)
 	b.attempts[reason]++
-	return max(hint, full/2+time.Duration(b.rng.Int64N(int64(full/2)+1)))
+	return max(hint, full/2+time.Duration(rand.New(&b.source).Int64N(int64(full/2)+1)))
 }
