@@ -109,37 +109,60 @@ func BenchmarkIdleRegions(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
+// layout is a number of regions, and where their leaders are.
+type layout struct {
+	regions int
+	leaders string // "together": on one store, like the leader of a single region; "spread": balanced, as by default
+}
+
+func (l layout) String() string { return fmt.Sprintf("%d-%s", l.regions, l.leaders) }
+
+// grantLeaders makes one store lead all regions, also future ones.
+func grantLeaders(b *testing.B, c *play.Cluster) {
+	b.Helper()
+	body := fmt.Sprintf(`{"name": "grant-leader-scheduler", "store_id": %d}`, c.Stores()[0])
+	resp, err := http.Post("http://"+c.SchedulerAddr()+"/pd/api/v1/schedulers", "application/json", strings.NewReader(body))
+	require.NoError(b, err)
+	require.NoError(b, resp.Body.Close())
+	require.Equal(b, http.StatusOK, resp.StatusCode)
+}
+
 // BenchmarkPutRegions measures puts that are spread over one region, over a hundred and over a thousand, by unary calls and in frames.
-// Each region count has its own cluster of three stores, and every round measures all clusters. At the end it prints the medians.
+// With the leaders together, only the number of regions changes. With the leaders spread, the clients also talk to three stores.
+// Each layout has its own cluster of three stores, and every round measures all clusters. At the end it prints the medians.
 func BenchmarkPutRegions(b *testing.B) {
-	counts, ways := []int{1, 100, manyRegions}, []string{"unary", "frames"}
-	systems := map[int]map[string]*system{}
-	for _, regions := range counts {
+	layouts := []layout{{1, "together"}, {100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
+	ways := []string{"unary", "frames"}
+	systems := map[layout]map[string]*system{}
+	for _, l := range layouts {
 		c := startCluster(b, "lease")
-		systems[regions] = map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
-		systems[regions]["frames"].load(b)
-		split(b, c, regions)
+		if l.leaders == "together" {
+			grantLeaders(b, c)
+		}
+		systems[l] = map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
+		systems[l]["frames"].load(b)
+		split(b, c, l.regions)
 	}
 	time.Sleep(settleTime)
 	var t table
 	for round := range *rounds {
-		for _, regions := range counts {
+		for _, l := range layouts {
 			for _, way := range ways {
-				s := systems[regions][way]
-				t.measure(b, round, fmt.Sprint(regions), way, s, s.putSome)
+				s := systems[l][way]
+				t.measure(b, round, l.String(), way, s, s.putSome)
 			}
 			time.Sleep(hibernateTime) // until then, the heartbeats of these regions would slow the next cluster down
 		}
 	}
-	fmt.Println("| calls | clients | regions | puts/s | of one region | CPU µs, servers |\n|---|---|---|---|---|---|")
+	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, servers |\n|---|---|---|---|---|---|---|")
 	for _, way := range ways {
 		for _, clients := range []int{1, 100} {
-			for _, regions := range counts {
-				one, r := t.find("1", way, clients), t.find(fmt.Sprint(regions), way, clients)
+			for _, l := range layouts {
+				one, r := t.find(layouts[0].String(), way, clients), t.find(l.String(), way, clients)
 				if r == nil || one == nil {
 					continue // left out by -bench
 				}
-				fmt.Printf("| %s | %d | %d | %.0f | %.2f | %.0f |\n", way, clients, regions,
+				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %.0f |\n", way, clients, l.regions, l.leaders,
 					r.median(func(round int) float64 { return r.paces[round].rate }),
 					r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate }),
 					r.median(func(round int) float64 { return micros(r.paces[round].servers) }))
