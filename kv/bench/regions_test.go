@@ -22,7 +22,7 @@ const (
 	manyRegions   = 1000
 	settleTime    = 15 * time.Second // time for idle regions to hibernate and for earlier work to finish
 	hibernateTime = 4 * time.Second
-	idleTime      = 30 * time.Second // how long the processor time of idle stores is measured
+	idleTime      = time.Minute // how long the processor time of idle stores is measured
 )
 
 // split divides the keys into a number of regions.
@@ -71,32 +71,27 @@ func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 	return total
 }
 
-// idle returns the part of a core that idle stores use, in percent.
-func idle(b *testing.B, pids []int) float64 {
-	time.Sleep(settleTime)
-	before, begun := cpuOf(b, pids), time.Now()
-	time.Sleep(idleTime)
-	return 100 * float64(cpuOf(b, pids)-before) / float64(time.Since(begun))
-}
-
-// BenchmarkIdleRegions measures three stores with one region and with a thousand, while they are idle, and then the time from a
-// restart of all stores to the first answer.
+// BenchmarkIdleRegions measures three idle stores with one region, and three with a thousand. It measures both at the same time, because
+// the cost of waking a process varies a lot on a shared machine. Then it measures the time from a restart of all stores to the first answer.
 func BenchmarkIdleRegions(b *testing.B) {
-	c := startCluster(b, "lease")
-	pids := pidsOf(c)
+	small, c := startCluster(b, "lease"), startCluster(b, "lease")
+	stores(b, small, false).load(b)
 	s := stores(b, c, false)
 	s.load(b)
-	one, heap := idle(b, pids), heapOf(b, c)
 	split(b, c, manyRegions)
-	many := idle(b, pids)
-	b.ReportMetric(one, "core-%-of-one-region")
-	b.ReportMetric(many, fmt.Sprintf("core-%%-of-%d", manyRegions))
-	b.ReportMetric((heapOf(b, c)-heap)/(3*manyRegions), "KiB/replica")
+	smallPIDs, pids := pidsOf(small), pidsOf(c)
+	time.Sleep(settleTime)
+	one, many, begun := cpuOf(b, smallPIDs), cpuOf(b, pids), time.Now()
+	time.Sleep(idleTime)
+	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
+	b.ReportMetric(percent(cpuOf(b, smallPIDs)-one), "core-%-of-one-region")
+	b.ReportMetric(percent(cpuOf(b, pids)-many), fmt.Sprintf("core-%%-of-%d", manyRegions))
+	b.ReportMetric((heapOf(b, c)-heapOf(b, small))/(3*manyRegions), "KiB/replica")
 
 	for _, id := range c.Stores() {
 		require.NoError(b, c.Kill(id))
 	}
-	begun := time.Now()
+	begun = time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, id := range c.Stores() {
