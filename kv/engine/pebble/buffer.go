@@ -15,7 +15,7 @@ import (
 
 // bufferBytes is the size at which the buffer is drained. A reader may have to wait for that, so it should take only a few
 // milliseconds.
-const bufferBytes = 512 << 10
+const bufferBytes = 1 << 20
 
 // writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync drains it first, so callers can't tell
 // that it exists.
