@@ -23,6 +23,11 @@
 //	cd kv/bench && go test -bench Transactions -rounds 3
 //	cd kv/bench && go test -bench Scan -benchtime 3x
 //
+// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkIdleRegions measures what 1,000 regions cost without requests.
+//
+//	cd kv/bench && go test -bench 'PutRegions/././100' -rounds 5
+//	cd kv/bench && go test -bench IdleRegions
+//
 // # What the columns say
 //
 //	ops/s           operations per second, of all clients together
