@@ -106,8 +106,8 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 	}
 }
 
-// attemptLimit returns a context that ends after attemptTimeout, or up to limitSharing earlier, and when the connection is closed. A
-// timer for each request would cost a tenth of the client's processor time.
+// attemptLimit returns a context that ends after attemptTimeout, or up to limitSharing earlier, and when the connection is
+// closed. That is cheaper than a timer for each request.
 func (f *frames) attemptLimit() context.Context {
 	f.mu.Lock()
 	defer f.mu.Unlock()
