@@ -69,10 +69,7 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	if err != nil {
 		return nil, err
 	}
-	turn := s.next.Add(1)
-	if cs.opts.Batch {
-		turn /= maxFrameRequests // consecutive requests use the same connection, so that they can share a frame
-	}
+	turn := s.next.Add(1) / maxFrameRequests // consecutive requests use the same connection, so that they can share a packet
 	conn := s.conns[turn%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)
