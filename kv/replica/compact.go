@@ -27,6 +27,7 @@ type compaction struct {
 	target    uint64           // the log may be truncated up to here; at least truncated.Index
 	durable   uint64           // entries up to here are applied and durable in the data store
 	bytes     uint64           // estimated size of the entries after target
+	requested uint64           // the store wants target to reach this index, to limit all its logs together
 
 	term     uint64 // the last term in which this peer led and ticked
 	floor    uint64 // target at its first tick in that term
@@ -51,6 +52,19 @@ func (c *compaction) enterTerm(term uint64) {
 	if c.term != term {
 		c.term, c.floor, c.proposed = term, c.target, 0
 	}
+}
+
+// RequestCompaction makes the leader compact the entries that it has applied, even if its log is within the limits. As always, it waits
+// for followers that lack them.
+func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
+
+// CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction would not help: this peer doesn't
+// lead, or the last request is still pending.
+func (r *Replica) CompactableBytes() uint64 {
+	if !r.node.IsLeader() || r.compact.target < r.compact.requested {
+		return 0
+	}
+	return r.compact.bytes
 }
 
 // applyCompactLog applies a command.CompactLog, the entry at index own: target becomes cmd.Index, and the log may be truncated up
@@ -106,8 +120,11 @@ func (r *Replica) tickCompaction() {
 }
 
 // logTooLong reports whether the log after target exceeds a limit: more than CompactEntries applied entries, or more than
-// CompactBytes in all.
+// CompactBytes in all. The log is also too long until target has reached requested ([Replica.RequestCompaction]).
 func (r *Replica) logTooLong() bool {
+	if r.compact.target < r.compact.requested {
+		return true
+	}
 	limits := &r.cfg.Limits
 	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
 }

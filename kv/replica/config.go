@@ -51,8 +51,12 @@ type Limits struct {
 	// enough for a follower that was down for a short time, and a restart replays no more than that.
 	CompactEntries, CompactBytes uint64
 
+	// StoreCompactBytes is the total size of the logs that a store leads at which it compacts them, also if each is within the
+	// limits above. A store also has the logs that other stores lead. Default: 48 MiB.
+	StoreCompactBytes uint64
+
 	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it. It gets a snapshot then.
-	// Defaults: four times the limits above.
+	// Defaults: four times CompactEntries and CompactBytes.
 	MaxLagEntries, MaxLagBytes uint64
 
 	// MaxSnapshots bounds the snapshots that a store sends at the same time. Each keeps old data in the engine. Default: 4.
@@ -81,6 +85,7 @@ type Limits struct {
 func (l Limits) WithDefaults() Limits {
 	set(&l.CompactEntries, 64<<10)
 	set(&l.CompactBytes, 32<<20)
+	set(&l.StoreCompactBytes, 48<<20)
 	set(&l.MaxLagEntries, 4*l.CompactEntries)
 	set(&l.MaxLagBytes, 4*l.CompactBytes)
 	set(&l.MaxSnapshots, 4)

@@ -84,7 +84,8 @@
 //   - A follower treats heartbeats from its leader's store as the leader's own. If they stop, it campaigns as early as if it had
 //     ticked all the time. If the leader's store has restarted, the follower doesn't wait.
 //   - A peer that wakes up alone deposes no leader: it asks for pre-votes first, and the others know that the leader's store is up.
-//   - Log compaction and syncs of the data need no ticks once they have begun.
+//   - Log compaction and syncs of the data need no ticks once they have begun. A region with a large log wakes up for a compaction when
+//     the logs of its leader's store are too large together (compact.go).
 //
 // # Writes in the background
 //

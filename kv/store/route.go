@@ -102,6 +102,7 @@ func (s *Store) write(e *Write) {
 	}
 	s.stats.Proposals++
 	s.enqueue(p)
+	s.limitLogs(e.Batch.Size())
 }
 
 func (s *Store) read(e *Read) {

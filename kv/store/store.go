@@ -95,6 +95,7 @@ type Store struct {
 	earlyVotes []replica.Message   // vote requests for regions whose split is pending, oldest first
 
 	nextTick time.Duration // when the next tick is due
+	written  uint64        // bytes proposed since limitLogs last added up the logs
 
 	awake            []*peer     // get ticks; the others hibernate
 	neighbours       []neighbour // ascending by store

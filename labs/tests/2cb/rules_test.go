@@ -30,7 +30,7 @@ var (
 	deletion = explain.Rule{ID: "INV-2cb.3",
 		Says: "compaction deletes the entries before the new first index, in memory and on disk, and nothing else"}
 	length = explain.Rule{ID: "INV-2cb.4",
-		Says: "a log that is too long, by entries or bytes, is compacted on every store. A short one isn't"}
+		Says: "a log that is too long, by entries, by bytes or for its store, is compacted on every store. A short one isn't"}
 	oneProposal = explain.Rule{ID: "INV-2cb.5",
 		Says: "the leader proposes one compaction at a time, and only one that is worth an entry"}
 	permitted = explain.Rule{ID: "INV-2cb.6",

@@ -110,6 +110,15 @@ func TestLargeLogIsCompacted(t *testing.T) {
 		"%d compactions", len(compactions(c)))
 }
 
+// The store requests a compaction when its logs are too large together.
+func TestRequestedCompactionIsProposedOnce(t *testing.T) {
+	c, leader := newCluster(t, length, func(cfg *store.Config) { cfg.Limits = replica.Limits{StoreCompactBytes: 8 << 10} })
+	writeLarge(c, leader, 9, 1<<10)
+	c.Tick(20)
+	checkTruncated(c, leader, "it had more than 8 KiB, the limit for all logs together, so the store requested a compaction")
+	c.Check(len(compactions(c)) == 1, "store 1 proposes one CompactLog for one request", "%s", formatCompactions(compactions(c)))
+}
+
 // Followers track the size of their log, too, so a new leader knows it.
 func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 	c, leader := newCluster(t, length, limitBytes)

@@ -1,0 +1,35 @@
+// A limit for all logs together. Each region limits its own log, but a thousand logs within their limits would take 32 GiB, and a
+// restart reads them all. TiKV has such a limit, too (raft-engine.purge-threshold).
+
+package store
+
+// logChecks is how often the logs are added up while they grow by their limit. Idle stores never add them up.
+const logChecks = 8
+
+// limitLogs is called after each write with its size. If the logs that this store leads exceed Limits.StoreCompactBytes together, it
+// requests their compaction. It does that for all logs at once, so that they share the sync of the data, which flushes a memory table.
+//
+// It skips logs of less than half the average size: they free little, and their regions may hibernate.
+func (s *Store) limitLogs(written int) {
+	limit := s.shared.Limits.StoreCompactBytes
+	s.written += uint64(written)
+	if s.written < limit/logChecks {
+		return
+	}
+	s.written = 0
+	var total, logs uint64
+	for _, p := range s.peers {
+		if bytes := p.CompactableBytes(); bytes > 0 {
+			total, logs = total+bytes, logs+1
+		}
+	}
+	if total <= limit {
+		return
+	}
+	for _, p := range s.peers {
+		if p.CompactableBytes() > total/logs/2 {
+			s.wake(p)
+			p.RequestCompaction()
+		}
+	}
+}
