@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"testing"
 
 	"tinykv/kv/replica"
@@ -38,7 +39,7 @@ var scenarios = []sim.Scenario{
 	{Name: "many regions", Options: sim.Options{Bias: sim.BiasRegions, Stores: 4, SpareStores: 1, Regions: 8, MaxRegions: 50, Clients: 8,
 		Raft: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"region created", "call ended by a split"}},
 	{Name: "merges", Options: sim.Options{Bias: sim.BiasRegions, Regions: 8, MaxRegions: 9, Raft: raft.Config{ReadMode: raft.ReadLease}},
-		MustCover: []string{"merge committed", "merge rolled back"}},
+		MustCover: []string{"merge committed", "merge rolled back"}, Seeds: 40}, // one seed in five has a rollback
 	{Name: "transactions", Options: sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 8},
 		MustCover: []string{"transaction committed", "transactions conflict", "async commit", "commit in one phase", "scheduler changes",
 			"client of a transaction dies", "async commit of a dead client", "transaction locks keys", "write skew"}},
@@ -52,9 +53,9 @@ var scenarios = []sim.Scenario{
 	{Name: "follower reads", Options: sim.Options{Bias: sim.BiasSlowDisks, FollowerReaders: 2, SpareStores: 1, MaxRegions: 5,
 		Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}}, MustCover: []string{"follower read", "lease read"}},
 	{Name: "all", Options: sim.Options{Bias: sim.BiasAll, SpareStores: 2, Regions: 16, MaxRegions: 50, Clients: 6, FollowerReaders: 2,
-		Transactors: 1, Raft: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"split", "merge committed", "peer moved",
-		"snapshot installed", "crash", "joint change", "follower read", "checksums compared", "applied in the background",
-		"log synced in the background"}},
+		Transactors: 1, Raft: raft.Config{ReadMode: raft.ReadLease}, Limits: replica.Limits{StoreCompactBytes: 1000}},
+		MustCover: []string{"split", "merge committed", "peer moved", "snapshot installed", "crash", "joint change", "follower read",
+			"checksums compared", "applied in the background", "log synced in the background"}},
 	{Name: "disk failures", Options: sim.Options{Bias: sim.BiasDiskFailures, MaxRegions: 5}, MustCover: []string{"disk failed",
 		"bit flipped", "corrupt disk refused"}},
 }
@@ -64,7 +65,7 @@ var scenarios = []sim.Scenario{
 func TestSeeds(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.Name, func(t *testing.T) {
-			s.Seeds, s.AsyncApply, s.AsyncLogWrites = 6, sim.BySeed, sim.BySeed
+			s.Seeds, s.AsyncApply, s.AsyncLogWrites = cmp.Or(s.Seeds, 6), sim.BySeed, sim.BySeed
 			if testing.Short() {
 				s.Seeds, s.MustCover = 2, nil // too few to reach every coverage point
 			}
