@@ -20,6 +20,7 @@ type pace struct {
 	rate            float64 // operations per second, of all clients together
 	p50, p99        time.Duration
 	servers, client time.Duration // processor time per operation, where it was measured
+	busiest         time.Duration // the part of servers that the busiest one used
 	aborted         float64       // the share of transactions that a write conflict aborted
 }
 

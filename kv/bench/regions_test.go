@@ -122,45 +122,56 @@ func grantLeaders(b *testing.B, c *play.Cluster) {
 	require.Equal(b, http.StatusOK, resp.StatusCode)
 }
 
-// BenchmarkPutRegions measures puts that are spread over one region, over a hundred and over a thousand, by unary calls and in frames.
-// With the leaders together, only the number of regions changes. With the leaders spread, the clients also talk to three stores.
-// Each layout has its own cluster of three stores, and every round measures all clusters. At the end it prints the medians.
+// BenchmarkPutRegions measures puts that are spread over a hundred regions and over a thousand, by unary calls and in frames. With the
+// leaders together, only the number of regions changes. With the leaders spread, the clients also talk to three stores.
+//
+// Each layout has its own cluster of three stores. A cluster with one region is measured right before each of them, because the speed of a
+// shared machine changes within seconds. At the end it prints the medians of all rounds.
 func BenchmarkPutRegions(b *testing.B) {
-	layouts := []layout{{1, "together"}, {100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
+	layouts := []layout{{100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
 	ways := []string{"unary", "frames"}
-	systems := map[layout]map[string]*system{}
-	for _, l := range layouts {
+	start := func(l layout) map[string]*system {
 		c := startCluster(b, "lease")
 		if l.leaders == "together" {
 			grantLeaders(b, c)
 		}
-		systems[l] = map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
-		systems[l]["frames"].load(b)
+		byWay := map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
+		byWay["frames"].load(b)
 		split(b, c, l.regions)
+		return byWay
+	}
+	single, systems := start(layout{1, "together"}), map[layout]map[string]*system{}
+	for _, l := range layouts {
+		systems[l] = start(l)
 	}
 	time.Sleep(settleTime)
 	var t table
 	for round := range *rounds {
 		for _, l := range layouts {
 			for _, way := range ways {
-				s := systems[l][way]
-				t.measure(b, round, l.String(), way, s, s.putSome)
+				t.measure(b, round, l.String()+"-baseline", way, single[way], single[way].putSome)
+				t.measure(b, round, l.String(), way, systems[l][way], systems[l][way].putSome)
+				time.Sleep(hibernateTime) // until then, the heartbeats of these regions would slow the next cluster down
 			}
-			time.Sleep(hibernateTime) // until then, the heartbeats of these regions would slow the next cluster down
 		}
 	}
-	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, servers |\n|---|---|---|---|---|---|---|")
+	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, busiest store |")
+	fmt.Println("|---|---|---|---|---|---|---|---|")
 	for _, way := range ways {
 		for _, clients := range []int{1, 100} {
 			for _, l := range layouts {
-				one, r := t.find(layouts[0].String(), way, clients), t.find(l.String(), way, clients)
+				one, r := t.find(l.String()+"-baseline", way, clients), t.find(l.String(), way, clients)
 				if r == nil || one == nil {
 					continue // left out by -bench
 				}
-				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %.0f |\n", way, clients, l.regions, l.leaders,
+				both := func(cpu func(p pace) time.Duration) string {
+					return fmt.Sprintf("%.0f (%.0f)", r.median(func(round int) float64 { return micros(cpu(r.paces[round])) }),
+						one.median(func(round int) float64 { return micros(cpu(one.paces[round])) }))
+				}
+				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %s | %s |\n", way, clients, l.regions, l.leaders,
 					r.median(func(round int) float64 { return r.paces[round].rate }),
 					r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate }),
-					r.median(func(round int) float64 { return micros(r.paces[round].servers) }))
+					both(func(p pace) time.Duration { return p.servers }), both(func(p pace) time.Duration { return p.busiest }))
 			}
 		}
 	}

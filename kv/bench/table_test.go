@@ -24,10 +24,17 @@ func (t *table) measure(b *testing.B, round int, name, operation string, s *syst
 	b.Helper()
 	for _, clients := range []int{1, 100} {
 		b.Run(fmt.Sprintf("%s/%s/%d", name, operation, clients), func(b *testing.B) {
-			before, own := cpuOf(b, s.pids), ownCPU()
+			before := map[int]time.Duration{}
+			for _, pid := range s.pids {
+				before[pid] = cpuOf(b, []int{pid})
+			}
+			own := ownCPU()
 			p := run(b, clients, do)
 			p.client = (ownCPU() - own) / time.Duration(b.N)
-			p.servers = (cpuOf(b, s.pids) - before) / time.Duration(b.N)
+			for _, pid := range s.pids {
+				used := (cpuOf(b, []int{pid}) - before[pid]) / time.Duration(b.N)
+				p.servers, p.busiest = p.servers+used, max(p.busiest, used)
+			}
 			b.ReportMetric(micros(p.client), "client-cpu-µs")
 			b.ReportMetric(micros(p.servers), "servers-cpu-µs")
 			t.row(name, operation, clients).paces[round] = p // b.N grows, the last run counts
