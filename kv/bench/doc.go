@@ -24,9 +24,10 @@
 //	cd kv/bench && go test -bench Scan -benchtime 3x
 //
 // BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkIdleRegions measures what 1,000 regions cost without requests.
+// BenchmarkRestartAfterWrites restarts them after large writes.
 //
 //	cd kv/bench && go test -bench 'PutRegions/././100' -rounds 5
-//	cd kv/bench && go test -bench IdleRegions
+//	cd kv/bench && go test -bench 'IdleRegions|RestartAfterWrites'
 //
 // # What the columns say
 //

@@ -8,12 +8,14 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"tinykv/kv/play"
 )
@@ -88,19 +90,57 @@ func BenchmarkIdleRegions(b *testing.B) {
 	b.ReportMetric(percent(cpuOf(b, pids)-many), fmt.Sprintf("core-%%-of-%d", manyRegions))
 	b.ReportMetric((heapOf(b, c)-heapOf(b, small))/(3*manyRegions), "KiB/replica")
 
+	ready, firstRead := restart(b, c, s)
+	b.ReportMetric(ready.Seconds(), "s-until-ready")
+	b.ReportMetric(firstRead.Seconds(), "s-until-first-read")
+	b.ReportMetric(cpuOf(b, pidsOf(c)).Seconds(), "core-s-until-first-read")
+	b.ReportMetric(0, "ns/op")
+}
+
+// restart kills all stores and starts them again. It returns the times until all are ready, and until the first read is answered.
+func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Duration) {
+	b.Helper()
 	for _, id := range c.Stores() {
 		require.NoError(b, c.Kill(id))
 	}
-	begun = time.Now()
+	begun := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, id := range c.Stores() {
 		require.NoError(b, c.Restart(ctx, id))
 	}
-	b.ReportMetric(time.Since(begun).Seconds(), "s-until-ready")
+	ready = time.Since(begun)
 	require.NoError(b, s.getSome(0, 0))
-	b.ReportMetric(time.Since(begun).Seconds(), "s-until-first-read")
-	b.ReportMetric(cpuOf(b, pidsOf(c)).Seconds(), "core-s-until-first-read")
+	return ready, time.Since(begun)
+}
+
+// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, and restarts all stores after every 100 MiB. A store reads its
+// whole raft log when it starts, so these times grow unless the logs are compacted.
+func BenchmarkRestartAfterWrites(b *testing.B) {
+	const restarts, clients, putsEach = 10, 100, 256
+	c := startCluster(b, "lease")
+	s := stores(b, c, true)
+	s.load(b)
+	split(b, c, manyRegions)
+	large := make([]byte, 4<<10)
+	var firstReads []time.Duration
+	for i := range restarts {
+		time.Sleep(hibernateTime) // all regions get a leader
+		var writers errgroup.Group
+		for client := range clients {
+			writers.Go(func() (err error) {
+				for n := 0; n < putsEach && err == nil; n++ {
+					err = s.put(client, key(client*putsEach+n), large)
+				}
+				return err
+			})
+		}
+		require.NoError(b, writers.Wait())
+		ready, firstRead := restart(b, c, s)
+		fmt.Printf("after %4d MiB: ready in %.1f s, first read after %.1f s\n", 100*(i+1), ready.Seconds(), firstRead.Seconds())
+		firstReads = append(firstReads, firstRead)
+	}
+	b.ReportMetric(slices.Max(firstReads).Seconds(), "s-until-first-read-at-most")
 	b.ReportMetric(0, "ns/op")
 }
 
