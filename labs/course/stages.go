@@ -619,7 +619,7 @@ var stages = []Stage{
 			{Name: "TestSingleStoreCompactsItsLog", Points: 1},
 			{Name: "TestNewLeaderCompactsLongLog", Points: 2},
 			{Name: "TestLargeLogIsCompacted", Points: 2},
-			{Name: "TestRequestedCompactionIsProposedOnce", Points: 1},
+			{Name: "TestLogIsCompactedOnRequest", Points: 1},
 			{Name: "TestNewLeaderKnowsSizeOfItsLog", Points: 1},
 			{Name: "TestDroppedCompactionIsProposedAgain", Points: 1},
 			{Name: "TestUnreadableTermDelaysCompaction", Points: 1},

@@ -111,12 +111,22 @@ func TestLargeLogIsCompacted(t *testing.T) {
 }
 
 // The store requests a compaction when its logs are too large together.
-func TestRequestedCompactionIsProposedOnce(t *testing.T) {
-	c, leader := newCluster(t, length, func(cfg *store.Config) { cfg.Limits = replica.Limits{StoreCompactBytes: 8 << 10} })
-	writeLarge(c, leader, 9, 1<<10)
+func TestLogIsCompactedOnRequest(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Rule: length, Regions: 2, Config: func(cfg *store.Config) {
+		cfg.Limits.StoreCompactBytes = 8 << 10
+	}})
+	leader := c.Elect(1)
+	for range 8 {
+		leader.MustPut("a", valueOf(1<<10))
+	}
+	leader.MustPut("b", valueOf(1<<10))
 	c.Tick(20)
-	checkTruncated(c, leader, "it had more than 8 KiB, the limit for all logs together, so the store requested a compaction")
-	c.Check(len(compactions(c)) == 1, "store 1 proposes one CompactLog for one request", "%s", formatCompactions(compactions(c)))
+	checkTruncated(c, leader, "the logs of both regions had more than 8 KiB together, so the store requested a compaction")
+	before := len(compactions(c))
+	leader.MustPut("a", "small")
+	c.Tick(5)
+	c.Check(len(compactions(c)) == before, "store 1 proposes no more CompactLog: target has reached requested", "%s",
+		formatCompactions(compactions(c)))
 }
 
 // Followers track the size of their log, too, so a new leader knows it.
