@@ -37,6 +37,7 @@ type measuredSize struct {
 	written   regionSize   // the region's write counters at that time
 	missed    regionSize   // writes that may be in the region, but not in size
 	estimated bool         // by the engine
+	revised   bool         // estimated after a sync of the engine
 	scanned   bool         // by a scan that looked for split keys
 	parts     []regionPart // found by that scan; nil: the region need not split
 }
@@ -73,6 +74,35 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.regions[r.ID] = m
+}
+
+// reviseEstimates syncs the engine and repeats each estimate that was made without a sync. The engine can only guess which ranges the
+// pairs in its memory tables belong to, so it may miss most of a region that was just written.
+func (s *regionSizes) reviseEstimates(views []replica.View) error {
+	var regions []region.Region
+	var written []regionSize
+	s.mu.Lock()
+	for i := range views {
+		r := views[i].Region
+		if m := s.regions[r.ID]; m.estimated && !m.revised {
+			regions, written = append(regions, r), append(written, s.writtenTo(r.ID))
+		}
+	}
+	s.mu.Unlock()
+	if len(regions) == 0 {
+		return nil
+	}
+	if err := s.data.Write(&engine.Batch{}, engine.Synced); err != nil {
+		return err
+	}
+	for i, r := range regions {
+		size, err := estimateSize(s.data, r.Range)
+		if err != nil {
+			return err
+		}
+		s.set(r, measuredSize{size: size, written: written[i], estimated: true, revised: true})
+	}
+	return nil
 }
 
 // forgetOthers forgets the regions that another store leads: this store doesn't count their writes. The parts of a split have no

@@ -15,6 +15,8 @@ import (
 const (
 	splitInterval = time.Second     // between two checks of the sizes of all regions
 	splitLimit    = 5 * time.Minute // for scanning and splitting one region
+	// reviseChecks is the number of checks between two revisions of the estimates, each of which may flush a memory table.
+	reviseChecks = 5
 	// rescanShare : a region is scanned again only when it has grown by 1/rescanShare of its limit. Overwrites count as growth, so
 	// each write can cost rescanShare reads. A scan also splits a region that is within 1/rescanShare of its limit, because the
 	// region could exceed the limit before the next scan.
@@ -58,9 +60,12 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 	warnings := &repeatedWarning{log: s.membership.log}
 	ticker := time.NewTicker(splitInterval)
 	defer ticker.Stop()
-	for {
+	for checks := 1; ; checks++ {
 		views := s.Views()
 		s.sizes.forgetOthers(views)
+		if checks%reviseChecks == 0 {
+			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", s.sizes.reviseEstimates(views))
+		}
 		for i := range views {
 			if !views[i].Leads() {
 				continue

@@ -14,8 +14,12 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftstore"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/replica"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 	scheduler "tinykv/scheduler/client"
@@ -74,6 +78,34 @@ func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 	} {
 		assert.Equal(t, tt.want, tt.m.needsScan(size(tt.grown), size(48)), tt.name)
 	}
+}
+
+// Otherwise a region that gets a new leader right after large writes stays above its limit.
+func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
+	const pairs, valueBytes = 1024, 1 << 10
+	data, err := pebble.Open(t.TempDir(), pebble.Options{Unlogged: true})
+	require.NoError(t, err)
+	defer data.Close()
+	write := func(prefix string, d engine.Durability) {
+		var b engine.Batch
+		for i := range pairs {
+			b.Put(engine.ClientCFs[0], fmt.Appendf(nil, "%s%04d", prefix, i), make([]byte, valueBytes))
+		}
+		require.NoError(t, data.Write(&b, d))
+	}
+	write("a", engine.Synced)
+	write("b", engine.Buffered)
+	sizes := &regionSizes{data: data, regions: map[uint64]measuredSize{},
+		traffic: func(uint64) raftstore.Traffic { return raftstore.Traffic{} }}
+	r := region.Region{ID: 1, Range: region.Range{Start: []byte("b")}}
+	first, err := sizes.of(r)
+	require.NoError(t, err)
+	require.Less(t, first.bytes, uint64(pairs*valueBytes/2), "the first estimate misses the memory table")
+
+	require.NoError(t, sizes.reviseEstimates([]replica.View{{Region: r}}))
+	revised, err := sizes.of(r)
+	require.NoError(t, err)
+	assert.InEpsilon(t, pairs*valueBytes, revised.bytes, 0.1)
 }
 
 func TestEveryRegionGetsItsReplicas(t *testing.T) {
