@@ -25,6 +25,7 @@ type replicaState struct {
 
 	peer    uint64     // the peer that sent the last message, or was found at the start
 	durable durable    // survives every crash
+	removed durable    // what the last destroyed peer had made durable
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
 	// The fields below are reset when the process starts.
@@ -106,6 +107,13 @@ func (r *replicaState) read(s engine.Snapshot) {
 	r.state, r.dataRange = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}, rec.Region.Range
 }
 
+// logRemoved records that the peer was destroyed.
+func (r *replicaState) logRemoved() {
+	if r.durable != (durable{}) {
+		r.removed, r.durable = r.durable, durable{}
+	}
+}
+
 // checkStart compares what a starting store finds with what it had made durable.
 func (r *replicaState) checkStart() {
 	found := r.logState()
@@ -113,9 +121,9 @@ func (r *replicaState) checkStart() {
 	case r.written != nil && !known && !r.p.corrupted:
 		r.fail("durable", "the log is %+v after a restart; the last written one was %+v", found, r.written[len(r.written)-1])
 	case known && !found.exists:
-		r.durable = durable{} // the peer was destroyed
+		r.logRemoved()
 	case r.written == nil && !found.exists && r.tombstone != 0 && r.tombstone >= r.peer:
-		r.durable = durable{} // the write that removed its log has failed, but reached the disk
+		r.logRemoved() // the write that removed its log has failed, but reached the disk
 	}
 	r.written = []logState{found}
 	r.truncated = found.truncated.Index
@@ -143,7 +151,7 @@ func (r *replicaState) checkLog(how engine.Durability) {
 		r.written = append(r.written[:0], found)
 	}
 	if !found.exists {
-		r.durable = durable{} // the peer was destroyed
+		r.logRemoved()
 		return
 	}
 	if found.truncated.Index > max(r.durable.applied, replica.InitialPosition.Index) && !found.installing && r.member {
@@ -371,6 +379,11 @@ func (r *replicaState) logLength() uint64 {
 // have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 	hasEntry := func(q *replicaState) bool {
+		// A removed peer may acknowledge an entry and be destroyed before a slow leader applies it. The entry is safe: the peer
+		// never votes again, so every later quorum has another peer that acknowledged it.
+		if q.peer == q.tombstone && q.durable == (durable{}) {
+			return q.removed.last.Index >= e.Index && q.removed.last.Term >= e.Term
+		}
 		if q.durable.last.Index < e.Index {
 			return false
 		}
