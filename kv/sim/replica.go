@@ -114,6 +114,10 @@ func (r *replicaState) logRemoved() {
 	}
 }
 
+// isDestroyed reports whether the last peer of this store was destroyed. Its votes and acknowledgements still count, because a slow
+// leader may act on them much later. That is safe: the peer never votes again, so it can't be part of a conflicting quorum.
+func (r *replicaState) isDestroyed() bool { return r.peer == r.tombstone && r.durable == (durable{}) }
+
 // checkStart compares what a starting store finds with what it had made durable.
 func (r *replicaState) checkStart() {
 	found := r.logState()
@@ -379,9 +383,7 @@ func (r *replicaState) logLength() uint64 {
 // have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 	hasEntry := func(q *replicaState) bool {
-		// A removed peer may acknowledge an entry and be destroyed before a slow leader applies it. The entry is safe: the peer
-		// never votes again, so every later quorum has another peer that acknowledged it.
-		if q.peer == q.tombstone && q.durable == (durable{}) {
+		if q.isDestroyed() {
 			return q.removed.last.Index >= e.Index && q.removed.last.Term >= e.Term
 		}
 		if q.durable.last.Index < e.Index {
@@ -406,6 +408,9 @@ func (r *replicaState) checkVotes(term uint64) {
 	}
 	hasVoted := func(q *replicaState) bool {
 		hard := q.durable.hard
+		if q.isDestroyed() {
+			hard = q.removed.hard
+		}
 		return hard.Term > term || hard.Term == term && hard.Vote == r.view.Peer.ID
 	}
 	if !r.hasQuorum(entry.state, hasVoted) {
