@@ -25,8 +25,10 @@ type replicaState struct {
 
 	peer    uint64     // the peer that sent the last message, or was found at the start
 	durable durable    // survives every crash
-	removed durable    // what the last destroyed peer had made durable
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
+
+	removedPeer uint64  // the last peer whose log was removed
+	removed     durable // what it had made durable
 
 	// The fields below are reset when the process starts.
 
@@ -110,13 +112,13 @@ func (r *replicaState) read(s engine.Snapshot) {
 // logRemoved records that the peer was destroyed.
 func (r *replicaState) logRemoved() {
 	if r.durable != (durable{}) {
-		r.removed, r.durable = r.durable, durable{}
+		r.removedPeer, r.removed, r.durable = r.peer, r.durable, durable{}
 	}
 }
 
 // isDestroyed reports whether the last peer of this store was destroyed. Its votes and acknowledgements still count, because a slow
 // leader may act on them much later. That is safe: the peer never votes again, so it can't be part of a conflicting quorum.
-func (r *replicaState) isDestroyed() bool { return r.peer == r.tombstone && r.durable == (durable{}) }
+func (r *replicaState) isDestroyed() bool { return r.peer == r.removedPeer && r.durable == (durable{}) }
 
 // checkStart compares what a starting store finds with what it had made durable.
 func (r *replicaState) checkStart() {
