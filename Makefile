@@ -68,13 +68,13 @@ snapshot: ## measure the memory that a large snapshot takes in its sender and it
 	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
 
 interop: ## an unmodified TiKV client and go-ycsb against our server
-	cd kv/interop && $(GO) test -count=1 -timeout 40m ./...
+	cd kv/tests/interop && $(GO) test -count=1 -timeout 40m ./...
 
 ycsb: ## load MIB into three stores with go-ycsb: they split into regions of SPLIT MiB, and lose nothing (MIB=1024 SPLIT=32)
-	cd kv/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""
+	cd kv/tests/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""
 
 bench: ## throughput, latency and CPU per operation of each layer; our Raft beside etcd's
-	cd kv/bench && $(GO) test -run '^$$' -bench . ./...
+	cd kv/tests/bench && $(GO) test -run '^$$' -bench . ./...
 	cd raft/bench && $(GO) test -run '^$$' -bench . ./...
 
 start: labs ## lay out a workspace for a learner: make start DIR=../my-tinykv [FROM=1b]
@@ -93,7 +93,7 @@ study: labs ## compare a cluster without and with each optimization: make study 
 soak: labs ## play a stage's seeded tests with thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
 	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-replay: labs ## play a failed run again and tell its story: make replay FILE=.labs/soak/...
+replay: labs ## play a failed run again and tell its story: make replay FILE=.labs/internal/soak/...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
 
 flaky: labs ## repeat the tests of make test on a busy machine, and list those that fail sometimes: make flaky [RUNS=20] [JOBS=4] [PKG=./...]
@@ -103,7 +103,7 @@ mutants: labs ## run the wrong programs against the graded tests: make mutants [
 	@$(LABS) mutants $(STAGE)
 
 shrink: ## check that the seeded failures of mutants shrink, and that a run is drawn: make shrink [STAGE=2ab]
-	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/mutant -shrink '^$(STAGE)'
+	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
 	$(GO) test -count=1 -run '^TestBrowser' ./labs/study
 
 variants: labs ## run correct programs of another design against the graded tests: make variants [STAGE=1a]
@@ -111,7 +111,7 @@ variants: labs ## run correct programs of another design against the graded test
 
 proof: labs ## check the course: the tests fail on stubs and pass on the reference, and all pages of the book fit a phone
 	@$(LABS) proof $(STAGE)
-	$(if $(STAGE),,$(GO) test -count=1 -run '^TestPagesFit' ./labs/book)
+	$(if $(STAGE),,$(GO) test -count=1 -run '^TestPagesFit' ./labs/internal/book)
 
 book: labs ## read the guide and the handouts in a browser: make book [EXPORT=site]
 	@$(LABS) book $(if $(EXPORT),--export '$(EXPORT)')

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
 )
 
 func newCertsCommand() *cobra.Command {

@@ -13,11 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/admin"
 	"tinykv/kv/client"
-	"tinykv/kv/mvcc/memcomparable"
-	"tinykv/kv/play"
 	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/play"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	scheduler "tinykv/scheduler/client"
 )
 

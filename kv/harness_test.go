@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/play"
+	"tinykv/kv/tools/play"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/txn/isolation"
+	"tinykv/kv/sim/isolation"
 )
 
 // Keys in different regions: see openAccounts.

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/play"
+	"tinykv/kv/tools/play"
 )
 
 // The file size limit simulates a full disk. By default a process that exceeds it is killed by SIGXFSZ.

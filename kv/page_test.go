@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/labs/browser"
+	"tinykv/labs/internal/browser"
 )
 
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)

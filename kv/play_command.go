@@ -20,9 +20,9 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
-	"tinykv/kv/play"
-	"tinykv/kv/play/page"
-	"tinykv/kv/shell"
+	"tinykv/kv/tools/play"
+	"tinykv/kv/tools/play/page"
+	"tinykv/kv/tools/shell"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/play"
 	"tinykv/kv/region"
+	"tinykv/kv/tools/play"
 	scheduler "tinykv/scheduler/client"
 )
 

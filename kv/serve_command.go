@@ -17,8 +17,8 @@ import (
 
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
-	"tinykv/kv/play"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
+	"tinykv/kv/tools/play"
 	"tinykv/raft"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
-	"tinykv/kv/admin"
 	"tinykv/kv/client"
-	"tinykv/kv/security"
-	"tinykv/kv/shell"
+	"tinykv/kv/sys/security"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/shell"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/play"
+	"tinykv/kv/tools/play"
 )
 
 var snapshotMiB = flag.Int("mib", 0, "size of the snapshot of TestSnapshotMemory, in MiB; 0 skips it")

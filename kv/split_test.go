@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/admin"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
 )
 
 func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/labs/book"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/book"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {

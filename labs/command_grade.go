@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/overlay"
-	"tinykv/labs/report"
-	"tinykv/labs/starter"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {
@@ -41,7 +41,7 @@ A hidden pack is a directory with tests that learners do not see, and a pack.tom
   stage = "1a"
   package = "."
 
-The learner's code runs as your user. Grade untrusted code in a container without network; see go doc ./labs/grade.`,
+The learner's code runs as your user. Grade untrusted code in a container without network; see go doc ./labs/internal/grade.`,
 		Example: "  labs grade ../alice --json alice.json\n" +
 			"  labs grade ../alice --stages 1 --hidden ../midterm --gradescope results.json",
 		Args: cobra.ExactArgs(1),

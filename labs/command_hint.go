@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/hint"
-	"tinykv/labs/report"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
 )
 
 // hintColumns is the maximum width of hints.

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/jsonfile"
-	"tinykv/labs/mutant"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/jsonfile"
+	"tinykv/labs/internal/mutant"
 )
 
 func init() {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() { register(overlayCommand()) }

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/proof"
+	"tinykv/labs/internal/proof"
 )
 
 func init() { register(proofCommand()) }
@@ -20,7 +20,7 @@ func proofCommand() *cobra.Command {
 		Use:   "proof [STAGE...]",
 		Short: "Check the starter, the reference and the handouts",
 		Long: `Check the course: the starter compiles, each test fails at a stub and passes on the reference, and the commands in the
-handouts work. go doc ./labs/proof lists the checks.`,
+handouts work. go doc ./labs/internal/proof lists the checks.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

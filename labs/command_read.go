@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/hint"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/hint"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {

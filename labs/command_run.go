@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/report"
-	"tinykv/labs/starter"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/report"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() { register(statusCommand()) }

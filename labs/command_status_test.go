@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/workspace"
 )
 
 func TestWithoutAStageAllOfTheWorkspaceAreSelected(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/labs/overlay"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/workspace"
 	"tinykv/labs/study/request"
-	"tinykv/labs/workspace"
 )
 
 func init() { register(studyCommand()) }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() { register(updateCommand()) }

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/report"
-	"tinykv/labs/watch"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/watch"
+	"tinykv/labs/internal/workspace"
 )
 
 func init() {

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/report"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/report"
 )
 
 // typed runs a command with the words and answers that a person types, and returns what it printed.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"tinykv/labs/report"
+	"tinykv/labs/internal/report"
 )
 
 // helpColumns is the maximum width.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/overlay"
+	"tinykv/labs/internal/overlay"
 )
 
 func TestHintShowsOneTierAtATime(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/mutant"
+	"tinykv/labs/internal/mutant"
 )
 
 const sumMutants = `

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/overlay"
-	"tinykv/labs/report"
-	"tinykv/labs/starter"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
 )
 
 // outputDir is where the output of failing tests is stored, relative to the root of the tree.
@@ -46,7 +46,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.IntVar(&f.jobs, "jobs", grade.DefaultJobs, "tests to run at a time")
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "show all that a failing test printed")
 	flags.StringVar(&f.json, "json", "",
-		"write the report to this `file`, as labs/report/schema/report.schema.json describes it")
+		"write the report to this `file`, as labs/internal/report/schema/report.schema.json describes it")
 	flags.StringVar(&f.junit, "junit", "", "write the report to this `file` as JUnit's XML")
 	flags.StringVar(&f.gradescope, "gradescope", "", "write the report to this `file` as Gradescope's results.json")
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/labs/course"
-	"tinykv/labs/grade"
-	"tinykv/labs/overlay"
-	"tinykv/labs/report"
-	"tinykv/labs/watch"
-	"tinykv/labs/workspace"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/watch"
+	"tinykv/labs/internal/workspace"
 )
 
 var sumStage = course.Stage{

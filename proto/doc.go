@@ -31,7 +31,7 @@
 // # Invariants
 //
 //  1. Every message, field, enum value and method outside storepb exists in TiKV, with the same name, number and
-//     type. The module in kv/interop compares them one by one with the original's descriptors.
+//     type. The module in kv/tests/interop compares them one by one with the original's descriptors.
 //  2. Every number that the original uses and we leave out is reserved, with its name in a comment, so it never gets
 //     another meaning.
 //  3. Everything is explained in its .proto file; a test checks this.

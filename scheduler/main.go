@@ -23,8 +23,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"tinykv/kv/listener"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/listener"
+	"tinykv/kv/sys/security"
 	"tinykv/scheduler/node"
 	"tinykv/scheduler/server"
 )

@@ -19,14 +19,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/client"
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/raftstore/command"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
 	"tinykv/kv/server"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/pdpb"
 )

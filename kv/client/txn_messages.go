@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 

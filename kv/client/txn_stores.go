@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/mvcc/memcomparable"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/proto/kvrpcpb"
 )
 

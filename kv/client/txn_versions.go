@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 

@@ -25,9 +25,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"tinykv/kv/admin"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
+	"tinykv/kv/tools/admin"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )

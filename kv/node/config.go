@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tinykv/kv/engine/open"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )

@@ -9,7 +9,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/pebble"
-	"tinykv/kv/raftlog/segment"
+	"tinykv/kv/raftstore/raftlog/segment"
 )
 
 var (

@@ -6,8 +6,8 @@ import (
 	"context"
 	"fmt"
 
-	"tinykv/kv/snapshot"
-	"tinykv/kv/transport"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/transport"
 )
 
 // reservedBytes is what snapshots leave free on the disk: for the raft log, and for the tables of the engines.

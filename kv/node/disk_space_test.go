@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
 )
 
 // chunkCounter receives snapshots to their end, and counts the chunks.

@@ -4,10 +4,10 @@
 //	                         │                │                    │
 //	listener, shared limit ──┴── gRPC server ─┴───── status page ──┘
 //	                         │                │
-//	                     kv/server       kv/transport
+//	                     kv/server       kv/raftstore/transport
 //	                         └───── storage ──┘
 //	                kv/raftstore: a store of a cluster, one replica of each region
-//	                kv/standalone: a single store, with a scheduler in its process
+//	                kv/node/standalone: a single store, with a scheduler in its process
 //	                         │
 //	                      engines                     heartbeats ──► scheduler
 //

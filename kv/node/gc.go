@@ -9,7 +9,7 @@ import (
 	"time"
 
 	kvclient "tinykv/kv/client"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/server"
 	"tinykv/proto/kvrpcpb"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/scheduler/client"
 )
 

@@ -18,10 +18,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tinykv/kv/datadir"
 	"tinykv/kv/engine"
+	"tinykv/kv/node/datadir"
 	"tinykv/kv/region"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
 	"tinykv/scheduler/client"
 )
 

@@ -1,4 +1,4 @@
-// Moves of replicas that a person has asked for. The scheduler's own moves have the same steps (kv/replica/joint.go).
+// Moves of replicas that a person has asked for. The scheduler's own moves have the same steps (kv/raftstore/replica/joint.go).
 
 package node
 
@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 )
 
 // moveTimeout is the time without a request after which a move counts as abandoned. Then the scheduler may promote its learner.

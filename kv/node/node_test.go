@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"tinykv/kv/admin"
 	"tinykv/kv/client"
+	"tinykv/kv/tools/admin"
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/balance"
 	schedulerclient "tinykv/scheduler/client"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/client"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tinykv/kv/raftstore"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/scheduler/client"
 )
 

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
-	"tinykv/kv/mvcc/memcomparable"
 	"tinykv/kv/raftstore"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/scheduler/client"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 )
 
 // regionSizes tracks the approximate sizes of the regions that this store leads.

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"time"
 
-	"tinykv/kv/admin"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
+	"tinykv/kv/tools/admin"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )

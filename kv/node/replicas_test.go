@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/admin"
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog/segment"
+	"tinykv/kv/raftstore/raftlog/segment"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/tools/admin"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 	"tinykv/raft"

@@ -18,14 +18,14 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/engine/pebble"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/raftlog/segment"
 	"tinykv/kv/raftstore"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/raftlog/segment"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/transport"
 )
 
 // ReplaceAdvice says what to do about a store that has lost data. It must not start again under its id, empty or with an old

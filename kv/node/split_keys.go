@@ -17,8 +17,8 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
-	"tinykv/kv/mvcc/memcomparable"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/scheduler/client"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/region"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/scheduler/client"
 )
 

@@ -6,9 +6,9 @@ import (
 	"context"
 	"time"
 
-	"tinykv/kv/command"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/proto/kvrpcpb"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
+	"tinykv/kv/node/standalone"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/standalone"
 	"tinykv/scheduler/client"
 	scheduler "tinykv/scheduler/node"
 )

@@ -21,8 +21,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"tinykv/kv/admin"
-	"tinykv/kv/listener"
+	"tinykv/kv/sys/listener"
+	"tinykv/kv/tools/admin"
 )
 
 func (n *Node) status(s storage) (admin.Status, error) {

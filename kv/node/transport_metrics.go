@@ -5,7 +5,7 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tinykv/kv/transport"
+	"tinykv/kv/raftstore/transport"
 )
 
 // transportMetrics shows the counters of a transport.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
 )
 
 // background runs jobs. The store's state machine bounds their number.

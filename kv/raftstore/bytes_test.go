@@ -24,11 +24,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine/pebble"
-	"tinykv/kv/raftlog/segment"
+	"tinykv/kv/raftstore/raftlog/segment"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region/regionpb"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/transport"
 	"tinykv/proto/kvrpcpb"
 )
 

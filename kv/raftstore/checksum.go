@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 )
 
 // Checksum is the result of a consistency check on one replica.

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
 )
 

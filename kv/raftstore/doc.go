@@ -1,4 +1,4 @@
-// Package raftstore runs the replicas of a store: it drives the state machine of kv/store with goroutines, a clock, disks and a
+// Package raftstore runs the replicas of a store: it drives the state machine of kv/raftstore/store with goroutines, a clock, disks and a
 // network.
 //
 //	kv/server ──► Snapshot, Write ──► ┌───────┐                       ┌──► transport: messages, by store
@@ -7,7 +7,7 @@
 //	                                                                  ├──► callers: one answer each
 //	              Snapshot ◄── views, with leases ◄───────────────────┴──► background: snapshots, syncs
 //
-// Each turn of the loop takes all queued events, and carries out the effects that kv/store returns. During the sync of the raft log
+// Each turn of the loop takes all queued events, and carries out the effects that kv/raftstore/store returns. During the sync of the raft log
 // the next events arrive. So the slower the disk is, the more events share a sync.
 //
 // # Invariants

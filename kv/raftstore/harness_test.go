@@ -17,13 +17,13 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/transport"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 )

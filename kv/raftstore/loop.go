@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 )
 
 // statsInterval is the time between two copies of the state machine's counters for the metrics.

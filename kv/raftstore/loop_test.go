@@ -16,11 +16,11 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/transport"
 )
 
 // script is a core with given turns, and records all calls. The last turn must have Stopped.

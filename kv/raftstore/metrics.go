@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/raft"
 )
 

@@ -12,8 +12,8 @@ import (
 	"context"
 	"sync"
 
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
 )
 
 // queued is an event in the queue, with its caller if it is a request.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/command"
+	"tinykv/kv/raftstore/command"
 	"tinykv/raft"
 )
 

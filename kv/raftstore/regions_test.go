@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
 	"tinykv/kv/region"
 	"tinykv/raft"
 )

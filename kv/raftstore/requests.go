@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 )

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/transport"
 	"tinykv/raft"
 )
 

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 )
 
 // views has the newest view of each region.

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/latch"
+	"tinykv/kv/server/latch"
 	"tinykv/kv/txn"
 	"tinykv/proto/kvrpcpb"
 )

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"tinykv/kv/codec"
+	"tinykv/kv/server/codec"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
+	"tinykv/kv/txn/mvcc"
 )
 
 // detectDelay is how long a request waits before its store checks for deadlocks with requests on other stores. Most waits are shorter.

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/protobuf/proto"
 
-	"tinykv/kv/codec"
 	"tinykv/kv/raw"
 	"tinykv/kv/region"
+	"tinykv/kv/server/codec"
 )
 
 const (

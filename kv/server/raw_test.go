@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	logentry "tinykv/kv/command"
 	"tinykv/kv/engine"
+	logentry "tinykv/kv/raftstore/command"
 	"tinykv/kv/raw"
 	"tinykv/proto/kvrpcpb"
 )

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"tinykv/kv/latch"
+	"tinykv/kv/server/latch"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/tikvpb"
 )

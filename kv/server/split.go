@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"tinykv/kv/mvcc"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 

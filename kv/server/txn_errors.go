@@ -8,10 +8,10 @@ import (
 	"github.com/dgryski/go-farm"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"tinykv/kv/mvcc"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )

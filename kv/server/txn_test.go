@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/region"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 )

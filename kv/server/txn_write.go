@@ -8,9 +8,9 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 

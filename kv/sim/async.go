@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/store"
 )
 
 // Switch says whether the stores of a run use an optimization.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
 )
 
 // snapshotFiles are the received snapshots of a store. They survive crashes.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/kv/txn"
 	"tinykv/raft"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )

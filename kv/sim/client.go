@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 )
 
 type callKind uint8

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/txn/isolation"
+	"tinykv/kv/sim/isolation"
 	"tinykv/raft/rafttest"
 )
 

@@ -6,9 +6,9 @@ package sim
 import (
 	"time"
 
-	"tinykv/kv/command"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
 	"tinykv/raft"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 )
 
 // crashPoint is a crash at the count-th effect or background step with a name.

@@ -3,7 +3,7 @@
 package sim
 
 import (
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/scheduler/cluster"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/raft/rafttest"
 )
 

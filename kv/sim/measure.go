@@ -10,8 +10,8 @@ import (
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 )
 
 const (

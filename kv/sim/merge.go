@@ -1,4 +1,4 @@
-// Merges: which ones the nemesis requests, and what the model expects. kv/replica/merge.go has the protocol.
+// Merges: which ones the nemesis requests, and what the model expects. kv/raftstore/replica/merge.go has the protocol.
 
 package sim
 
@@ -6,10 +6,10 @@ import (
 	"bytes"
 	"slices"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 )
 
 // mergeRegions merges a region into a neighbour with peers on the same stores. Often the target changes at the same time, so the merge

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
 )
 
 // No injected bug can make a store propose such commands, so this test passes them to the model directly.

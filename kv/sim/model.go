@@ -7,11 +7,11 @@ import (
 	"bytes"
 	"slices"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/raft"
 )
 

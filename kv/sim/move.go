@@ -1,12 +1,12 @@
-// Moves of peers, and what the model expects of their joint configurations. kv/replica/joint.go has the steps.
+// Moves of peers, and what the model expects of their joint configurations. kv/raftstore/replica/joint.go has the steps.
 
 package sim
 
 import (
 	"slices"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/raft"
 )
 

@@ -5,8 +5,8 @@ package sim
 import (
 	"time"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/raft"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"time"
 
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
 )
 
 // decideLiveness ends the faults and chooses a minority of the stores that stays down. If members change, all stores come back,

@@ -13,10 +13,10 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
 	"tinykv/raft"
 )
 

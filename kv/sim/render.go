@@ -8,8 +8,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"tinykv/kv/command"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )

@@ -11,10 +11,10 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
 	"tinykv/raft"
 )
 
@@ -259,7 +259,7 @@ func (p *process) checkWrite(b *engine.Batch) {
 			p.pairs.apply(&op)
 			continue
 		}
-		// Records of a region have keys that end with its id (kv/replica/record.go).
+		// Records of a region have keys that end with its id (kv/raftstore/replica/record.go).
 		r := p.replica(binary.BigEndian.Uint64(op.Key[len(op.Key)-8:]))
 		if !slices.Contains(changed, r) {
 			changed = append(changed, r)

@@ -8,9 +8,9 @@ import (
 	"math"
 	"time"
 
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/tso"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
 )
 
 // receiveRequest processes a request that arrives at its store.

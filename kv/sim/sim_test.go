@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"testing"
 
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim"
 	"tinykv/raft"
 )

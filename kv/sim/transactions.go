@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/mvcc/memcomparable"
+	"tinykv/kv/sim/isolation"
 	"tinykv/kv/txn"
-	"tinykv/kv/txn/isolation"
+	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Commit returns the batch that turns the transaction's locks on the keys into versions at commitTS. Readers at or above

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // KeyIsLockedError : another transaction is about to commit the key. Wait until it ends, or end it: see CheckStatus and Resolve.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 const (

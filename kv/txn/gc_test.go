@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/raftstore/command"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 )
 

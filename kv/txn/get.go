@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Read says what a read sees: the newest version of each key that was committed at or below TS.

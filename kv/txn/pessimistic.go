@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Check says how Prewrite treats a key of a pessimistic transaction. The numbers are those of the protocol.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Op is what a mutation does.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start, inclusive, to end, exclusive,

@@ -4,7 +4,7 @@ package txn
 
 import (
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Rollback returns the batch that rolls the transaction back on the keys. From then on it can't lock or commit them, whatever

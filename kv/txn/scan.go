@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // ScanOptions say what Scan reads. Start and End are in the direction of the scan:

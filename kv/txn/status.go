@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Action is what CheckStatus has done to the transaction. The numbers are those of the protocol.

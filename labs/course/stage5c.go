@@ -8,11 +8,11 @@ var stage5c = Stage{
 		{"raft/read.go", "raft.handleReadIndexResp"},
 		{"raft/read.go", "raft.forwardReads"},
 		{"raft/read.go", "raft.answerRead"},
-		{"kv/replica/follower_read.go", "Replica.ReplicaRead"},
-		{"kv/replica/follower_read.go", "Replica.servesFollowerReads"},
-		{"kv/replica/follower_read.go", "Replica.failFollowerReads"},
-		{"kv/replica/follower_read.go", "Replica.followersMayShow"},
-		{"kv/replica/follower_read.go", "Replica.suspendLease"},
+		{"kv/raftstore/replica/follower_read.go", "Replica.ReplicaRead"},
+		{"kv/raftstore/replica/follower_read.go", "Replica.servesFollowerReads"},
+		{"kv/raftstore/replica/follower_read.go", "Replica.failFollowerReads"},
+		{"kv/raftstore/replica/follower_read.go", "Replica.followersMayShow"},
+		{"kv/raftstore/replica/follower_read.go", "Replica.suspendLease"},
 	},
 	Slow: map[string]string{
 		"raft.serveReads": `

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/sim"
-	"tinykv/kv/transport"
 	"tinykv/labs/study/request"
 	"tinykv/raft/rafttest"
 )

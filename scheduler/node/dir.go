@@ -13,7 +13,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"tinykv/kv/atomicfile"
+	"tinykv/kv/sys/atomicfile"
 )
 
 const (

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/reflection"
 
-	"tinykv/kv/listener"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/listener"
+	"tinykv/kv/sys/security"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"

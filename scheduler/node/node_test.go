@@ -18,7 +18,7 @@ import (
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
 	"tinykv/kv/region"
-	"tinykv/kv/security"
+	"tinykv/kv/sys/security"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/client"
 )

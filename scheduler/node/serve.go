@@ -9,7 +9,7 @@ import (
 
 	"github.com/soheilhy/cmux"
 
-	"tinykv/kv/listener"
+	"tinykv/kv/sys/listener"
 	"tinykv/scheduler/httpapi"
 )
 

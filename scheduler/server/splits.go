@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"tinykv/kv/mvcc/memcomparable"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/pdpb"
 	"tinykv/proto/tikvpb"

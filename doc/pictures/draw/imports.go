@@ -19,8 +19,8 @@ import (
 const module = "tinykv/"
 
 // leftOut lists what the picture doesn't show: the course, generated code, and folders that only tests use.
-var leftOut = []string{"labs", "proto", "doc", "raft/rafttest", "kv/engine/enginetest", "kv/store/storetest",
-	"kv/txn/txntest", "kv/txn/scripttest", "scheduler/balance/balancetest"}
+var leftOut = []string{"labs", "proto", "doc", "raft/rafttest", "kv/engine/enginetest", "kv/raftstore/store/storetest",
+	"kv/sim/txntest", "kv/txn/scripttest", "scheduler/balance/balancetest"}
 
 // node is a package as the picture shows it.
 type node struct {

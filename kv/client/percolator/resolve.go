@@ -14,8 +14,8 @@ import (
 	"fmt"
 	"slices"
 
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
 // resolve handles the locks that a request has met, so that the caller can send it again. For a write, read points to a zero

@@ -26,8 +26,8 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Store is an engine with the commands on it.

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tinykv/kv/client"
-	"tinykv/kv/mvcc/memcomparable"
-	"tinykv/kv/play"
 	"tinykv/kv/sim"
+	"tinykv/kv/tools/play"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/labs/study"
 	"tinykv/raft"
 )

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
@@ -276,7 +276,7 @@ func TestReadsCloseSnapshotsAndIterators(t *testing.T) {
 	checkClosed("a read of a damaged entry")
 }
 
-// entryKey returns the key of an entry of region 1 in the engine (kv/raftlog/record.go).
+// entryKey returns the key of an entry of region 1 in the engine (kv/raftstore/raftlog/record.go).
 func entryKey(index uint64) []byte {
 	return []byte{'e', 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, byte(index)}
 }

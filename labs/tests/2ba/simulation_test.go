@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim"
-	"tinykv/kv/store/storetest"
 )
 
 // The leader or a follower crashes before one of its effects while a client writes three values. In the end, all stores have the

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/raft"
 )
 

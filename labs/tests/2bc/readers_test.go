@@ -11,13 +11,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 )

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"testing"
 
-	"tinykv/kv/command"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
 )

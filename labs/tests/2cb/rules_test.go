@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

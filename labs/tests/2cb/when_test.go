@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"testing"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
 )

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

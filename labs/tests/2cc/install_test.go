@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 )
 
 // Between the first batch and the sync, the data is a mixture of two states. The store serves no reads and keeps its old applied

@@ -13,9 +13,9 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 )
 

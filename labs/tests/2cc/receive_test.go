@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

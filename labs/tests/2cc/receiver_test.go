@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
-	"tinykv/kv/snapshot"
 	"tinykv/labs/tests/explain"
 )
 
@@ -127,7 +127,7 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 }
 
 // renumbered returns a chunk with another number and a valid checksum, as a faulty sender would send it. The format is in
-// kv/snapshot/chunk.go.
+// kv/raftstore/snapshot/chunk.go.
 func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 	c = slices.Clone(c)
 	binary.LittleEndian.PutUint32(c[2:], uint32(number))

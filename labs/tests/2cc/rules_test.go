@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/replica"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 )
 

@@ -5,7 +5,7 @@ package stage2cc_test
 import (
 	"testing"
 
-	"tinykv/kv/replica"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim"
 )
 

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/snapshot"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
-	"tinykv/kv/snapshot"
 	"tinykv/labs/tests/explain"
 )
 

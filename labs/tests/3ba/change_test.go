@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

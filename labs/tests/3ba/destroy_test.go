@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"tinykv/kv/command"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

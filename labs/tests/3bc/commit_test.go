@@ -8,11 +8,11 @@ import (
 	"slices"
 	"testing"
 
-	"tinykv/kv/command"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"testing"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

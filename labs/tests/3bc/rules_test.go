@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"tinykv/kv/command"
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

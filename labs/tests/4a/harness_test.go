@@ -11,7 +11,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/spy"
 )

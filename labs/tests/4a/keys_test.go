@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
-	"tinykv/kv/mvcc/memcomparable"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/labs/tests/explain"
 )
 

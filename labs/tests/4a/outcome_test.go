@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/spy"
 )

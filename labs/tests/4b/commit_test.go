@@ -5,7 +5,7 @@ package stage4b_test
 import (
 	"testing"
 
-	"tinykv/kv/mvcc"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/script"

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sim/txntest"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/scripttest"
-	"tinykv/kv/txn/txntest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/spy"
 )

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/mvcc"
+	"tinykv/kv/sim/txntest"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
-	"tinykv/kv/txn/txntest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/spy"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/script"

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/txntest"
 	"tinykv/kv/txn"
-	"tinykv/kv/txn/txntest"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
 

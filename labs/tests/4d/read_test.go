@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/mvcc"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/budget"
 	"tinykv/labs/tests/raftharness"
 	"tinykv/raft"

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"testing"
 
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/kv/sim"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

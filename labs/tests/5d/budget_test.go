@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 	"tinykv/labs/tests/budget"
 	"tinykv/raft"
 )

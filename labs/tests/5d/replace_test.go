@@ -5,12 +5,12 @@ package stage5d_test
 import (
 	"testing"
 
-	"tinykv/kv/command"
-	"tinykv/kv/raftlog"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
 )
 
 // receiveSnapshot gives a follower a snapshot of region 1 with the pair a=value.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/budget"
 	"tinykv/raft"
 )

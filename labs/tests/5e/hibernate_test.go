@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"tinykv/kv/replica"
-	"tinykv/kv/store"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"testing"
 
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
-	"tinykv/kv/replica"
 	"tinykv/kv/sim"
-	"tinykv/kv/store/storetest"
 	"tinykv/raft"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftlog"
-	"tinykv/kv/store/storetest"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )

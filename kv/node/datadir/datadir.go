@@ -1,0 +1,128 @@
+// Opening a data directory, and joining a cluster.
+
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"tinykv/kv/sys/atomicfile"
+)
+
+const (
+	identityName  = "IDENTITY"
+	engineName    = "engine"
+	schedulerName = "scheduler"
+	raftName      = "raft"
+	snapshotsName = "snapshots"
+)
+
+// Dir is an opened data directory.
+type Dir struct {
+	path     string
+	identity Identity
+}
+
+// Wanted is what the caller expects a directory to be.
+type Wanted struct {
+	Replicated  bool
+	Engine      string
+	LogInEngine bool
+}
+
+// Open opens the data directory at path. A directory that is missing or empty becomes a new data directory. It is an error
+// if the directory has another format, belongs to another store, or holds other files. Each error is one line that says
+// what to do, and leaves the directory unchanged.
+func Open(path string, want Wanted) (*Dir, error) {
+	d := &Dir{path: path}
+	data, err := os.ReadFile(d.file(identityName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return d.create(want)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+	}
+	if d.identity, err = decodeIdentity(data); err != nil {
+		return nil, fmt.Errorf("%s %w", d.file(identityName), err)
+	}
+	if err := d.identity.check(want); err != nil {
+		return nil, fmt.Errorf("data directory %s %w, or choose another directory", path, err)
+	}
+	return d, nil
+}
+
+// check compares the identity with what the caller wants. Its errors complete the sentence "the data directory ...".
+func (id Identity) check(want Wanted) error {
+	switch {
+	case !id.Replicated && want.Replicated:
+		return errors.New("belongs to a standalone store: start it without --scheduler")
+	case id.Replicated && !want.Replicated:
+		return fmt.Errorf("belongs to store %d of a cluster: start it with --scheduler", id.StoreID)
+	case id.Engine != want.Engine:
+		return fmt.Errorf("was written by the engine %s: start with --engine %s", id.Engine, id.Engine)
+	case id.LogInEngine && !want.LogInEngine:
+		return errors.New("has its raft log in an engine: start with --without segmented-log")
+	case !id.LogInEngine && want.LogInEngine:
+		return errors.New("has its raft log in segments: remove segmented-log from --without")
+	}
+	return nil
+}
+
+// create makes a new data directory where there is none.
+func (d *Dir) create(want Wanted) (*Dir, error) {
+	entries, err := os.ReadDir(d.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
+	}
+	for _, e := range entries {
+		if e.Name() != identityName+atomicfile.TempSuffix {
+			return nil, fmt.Errorf("%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
+				d.path, identityName, e.Name())
+		}
+	}
+	if err := os.MkdirAll(d.path, 0o755); err != nil {
+		return nil, fmt.Errorf("cannot make the data directory: %w; choose another one", err)
+	}
+	if err := d.save(Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}); err != nil {
+		if len(entries) == 0 {
+			_ = os.Remove(d.path)
+		}
+		return nil, err
+	}
+	return d, nil
+}
+
+// Identity returns what IDENTITY says.
+func (d *Dir) Identity() Identity { return d.identity }
+
+// Engine returns the directory of the data. It may not exist yet, and neither may the directories below.
+func (d *Dir) Engine() string { return d.file(engineName) }
+
+// Scheduler returns the directory of the scheduler that runs in the process of a standalone store.
+func (d *Dir) Scheduler() string { return d.file(schedulerName) }
+
+// Raft returns the directory of a replicated store's raft log.
+func (d *Dir) Raft() string { return d.file(raftName) }
+
+// Snapshots returns the directory of the snapshots that a replicated store receives.
+func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
+
+// Join saves the ids of the store. Call it before the store uses them: see invariant 3.
+func (d *Dir) Join(ids IDs) error {
+	id := d.identity
+	id.IDs = ids
+	return d.save(id)
+}
+
+func (d *Dir) save(id Identity) error {
+	if err := atomicfile.Write(d.file(identityName), id.encode()); err != nil {
+		return fmt.Errorf("cannot write the data directory: %w; see to the disk, or choose another directory", err)
+	}
+	d.identity = id
+	return nil
+}
+
+func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }

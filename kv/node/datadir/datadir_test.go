@@ -1,0 +1,116 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/atomicfile"
+)
+
+// someIDs has a cluster id that needs all 64 bits.
+var someIDs = IDs{ClusterID: 13807245923162917559, StoreID: 1}
+
+var (
+	standalone = Wanted{Engine: "pebble"}
+	replicated = Wanted{Replicated: true, Engine: "pebble"}
+)
+
+func open(t *testing.T, path string, want Wanted) *Dir {
+	t.Helper()
+	d, err := Open(path, want)
+	require.NoError(t, err)
+	return d
+}
+
+// files returns the contents of everything below dir, by path.
+func files(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	contents := map[string]string{}
+	require.NoError(t, filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		contents[path] = string(data)
+		return err
+	}))
+	return contents
+}
+
+func write(t *testing.T, path, content string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o644))
+}
+
+func TestIdentitySurvivesReopening(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "data")
+	d := open(t, path, replicated)
+	want := Identity{Replicated: true, Engine: "pebble"}
+	assert.Equal(t, want, open(t, path, replicated).Identity())
+	assert.False(t, want.Joined())
+
+	want.IDs = someIDs
+	require.NoError(t, d.Join(want.IDs))
+	assert.Equal(t, want, open(t, path, replicated).Identity())
+	assert.True(t, want.Joined())
+}
+
+func TestCrashWhileIdentityIsWritten(t *testing.T) {
+	path := t.TempDir()
+	torn := filepath.Join(path, identityName+atomicfile.TempSuffix)
+	write(t, torn, "half a li")
+	d := open(t, path, standalone)
+	require.NoError(t, d.Join(someIDs))
+	write(t, torn, "half a li")
+	assert.Equal(t, someIDs, open(t, path, standalone).Identity().IDs)
+}
+
+func TestRefusedDirectoryIsUnchanged(t *testing.T) {
+	alone := string(Identity{Engine: "pebble", IDs: someIDs}.encode())
+	member := string(Identity{Replicated: true, Engine: "pebble", IDs: IDs{ClusterID: 1, StoreID: 2}}.encode())
+	for _, c := range []struct {
+		name, file, content string
+		wanted              Wanted
+		says                string
+	}{
+		{"other files", "letter.txt", "dear", standalone, "holds letter.txt"},
+		{"no identity", "engine/000001.log", "", standalone, "holds engine"},
+		{"later format", identityName, "format = 99\nshape = \"round\"\n", standalone, "has format 99"},
+		{"earlier format", identityName, "format = 1\n", standalone, "has format 1"},
+		{"other engine", identityName, alone, Wanted{Engine: "badger"}, "--engine pebble"},
+		{"log in segments", identityName, member, Wanted{Replicated: true, Engine: "pebble", LogInEngine: true}, "remove segmented-log"},
+		{"log in an engine", identityName, string(Identity{Replicated: true, Engine: "pebble", LogInEngine: true}.encode()), replicated,
+			"--without segmented-log"},
+		{"standalone", identityName, alone, replicated, "without --scheduler"},
+		{"replicated", identityName, member, standalone, "store 2 of a cluster"},
+		{"empty identity", identityName, "", standalone, "IDENTITY is damaged"},
+		{"identity cut off", identityName, alone[:len(alone)-20], standalone, "IDENTITY is damaged"},
+		{"identity changed", identityName, strings.Replace(alone, `store_id = "1"`, `store_id = "7"`, 1), standalone, "IDENTITY is damaged"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			path := t.TempDir()
+			write(t, filepath.Join(path, c.file), c.content)
+			before := files(t, path)
+			_, err := Open(path, c.wanted)
+			require.ErrorContains(t, err, c.says)
+			assert.ErrorContains(t, err, path)
+			assert.NotContains(t, err.Error(), "\n")
+			assert.Equal(t, before, files(t, path))
+		})
+	}
+}
+
+func TestPathBelowAFileIsRefused(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	write(t, file, "content")
+	for _, path := range []string{file, filepath.Join(file, "data")} {
+		_, err := Open(path, standalone)
+		assert.ErrorContains(t, err, "choose another one")
+	}
+}

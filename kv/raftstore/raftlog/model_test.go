@@ -1,0 +1,192 @@
+// Random changes and crashes, compared with a model.
+
+package raftlog_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/raftlog/segment"
+	"tinykv/raft"
+)
+
+// regionModel is the expected state of one region.
+type regionModel struct {
+	state   raftlog.State
+	entries []raft.Entry
+}
+
+// logModel is the expected state of a log.
+type logModel map[uint64]regionModel
+
+func (w logModel) clone() logModel {
+	c := logModel{}
+	for id, k := range w {
+		c[id] = regionModel{k.state, slices.Clone(k.entries)}
+	}
+	return c
+}
+
+// step adds a random change of a region to the batch, and applies it to the model.
+func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
+	id := 1 + rng.Uint64N(3)
+	k := w[id]
+	s := &k.state
+	switch n := rng.IntN(20); {
+	case n < 10:
+		first := s.Last.Index + 1 - min(s.Last.Index-max(s.Truncated.Index, s.Hard.Commit), rng.Uint64N(4))
+		term := s.Last.Term + rng.Uint64N(2) + 1
+		es := entries(first, slices.Repeat([]uint64{term}, 1+rng.IntN(5))...)
+		b.Append(id, es)
+		k.entries = append(slices.Clone(k.entries[:first-s.Truncated.Index-1]), es...)
+	case n < 14:
+		s.Hard = raft.HardState{Term: rng.Uint64N(9), Vote: rng.Uint64N(3), Commit: rng.Uint64N(s.Last.Index + 1)}
+		b.SetHard(id, s.Hard)
+	case n < 17 && len(k.entries) > 0:
+		upTo := k.entries[rng.IntN(len(k.entries))]
+		b.Compact(id, raftlog.Position{Index: upTo.Index, Term: upTo.Term})
+		k.entries = slices.Clone(k.entries[upTo.Index-s.Truncated.Index:])
+		s.Truncated = raftlog.Position{Index: upTo.Index, Term: upTo.Term}
+	case n == 17:
+		at := raftlog.Position{Index: max(s.Truncated.Index, s.Hard.Commit) + rng.Uint64N(20) + 1, Term: s.Last.Term + 1}
+		in := raftlog.Install{File: fmt.Sprint("file", at.Index), Header: []byte{byte(at.Index)}}
+		b.Install(id, at, in)
+		k = regionModel{state: raftlog.State{Hard: s.Hard, Truncated: at, Install: &in}}
+	case n == 18:
+		b.Installed(id)
+		s.Install = nil
+	case n == 19 && rng.IntN(3) == 0:
+		b.Remove(id)
+		delete(w, id)
+		return
+	default:
+		at := raftlog.Position{Index: rng.Uint64N(9), Term: 1}
+		b.Create(id, at, raft.HardState{Term: 1, Commit: at.Index})
+		k = regionModel{state: raftlog.State{Hard: raft.HardState{Term: 1, Commit: at.Index}, Truncated: at}}
+	}
+	k.state.Last = k.state.Truncated
+	if n := len(k.entries); n > 0 {
+		k.state.Last = raftlog.Position{Index: k.entries[n-1].Index, Term: k.entries[n-1].Term}
+	}
+	w[id] = k
+}
+
+// diff returns how a log differs from the model, or "".
+func (w logModel) diff(t *testing.T, l raftlog.Log) string {
+	ids, err := l.Regions()
+	if err != nil {
+		return err.Error()
+	}
+	if len(ids) != len(w) {
+		return fmt.Sprintf("regions %v, want %d of them", ids, len(w))
+	}
+	for _, id := range ids {
+		want, ok := w[id]
+		got, _, err := l.State(id)
+		if err != nil || !ok || !reflect.DeepEqual(got, want.state) {
+			return fmt.Sprintf("region %d: state %+v, %v; want %+v (%v)", id, got, err, want.state, ok)
+		}
+		if es := readAll(t, l, id); len(es) != len(want.entries) || len(es) > 0 && !reflect.DeepEqual(es, want.entries) {
+			return fmt.Sprintf("region %d: entries %v, want %v", id, es, want.entries)
+		}
+	}
+	return ""
+}
+
+// TestRandomChangesAndCrashes writes random batches, some of them with engine.Synced. A crash may undo only the batches after the
+// last synced batch.
+func TestRandomChangesAndCrashes(t *testing.T) {
+	for seed := range uint64(25) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		disk := mem.NewDisk(rand.New(rand.NewPCG(seed, 2)), mem.Options{})
+		opts := raftlog.Options{CacheBytes: 1 + rng.Uint64N(2000)}
+		l := openOn(t, disk, opts)
+		now := logModel{}
+		possible := []logModel{now.clone()} // the states that a crash may leave
+		for step := range 200 {
+			var b raftlog.Batch
+			for range 1 + rng.IntN(4) {
+				now.step(rng, &b)
+			}
+			d := engine.Buffered
+			if rng.IntN(3) == 0 {
+				d = engine.Synced
+				possible = nil
+			}
+			require.NoError(t, l.Write(&b, d), "seed %d, step %d", seed, step)
+			possible = append(possible, now.clone())
+			require.Empty(t, now.diff(t, l), "seed %d, step %d", seed, step)
+			if rng.IntN(10) > 0 {
+				continue
+			}
+			disk.Crash()
+			l = openOn(t, disk, opts)
+			now = recovered(t, l, possible, fmt.Sprintf("seed %d, step %d", seed, step))
+			possible = []logModel{now.clone()} // Open syncs
+		}
+	}
+}
+
+// recovered returns the state in possible that the log matches after a crash.
+func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) logModel {
+	t.Helper()
+	var diffs []string
+	i := slices.IndexFunc(possible, func(w logModel) bool {
+		diffs = append(diffs, w.diff(t, l))
+		return diffs[len(diffs)-1] == ""
+	})
+	require.GreaterOrEqual(t, i, 0, "%s: no possible state after a crash:\n%s", when, strings.Join(diffs, "\n"))
+	return possible[i].clone()
+}
+
+// TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system, also during a purge and during
+// recovery. Segments are so small that most writes fill one.
+func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		var disk *vfs.MemFS
+		afterCrash := vfs.NewCrashableMem()
+		mayCrash := errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if afterCrash == nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(60) == 0 {
+				afterCrash = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * rng.IntN(2), RNG: rng})
+			}
+			return nil
+		})
+		var l *segment.Log
+		var now logModel
+		possible := []logModel{{}}
+		for step := range 200 {
+			when := fmt.Sprintf("seed %d, step %d", seed, step)
+			for afterCrash != nil {
+				disk, afterCrash = afterCrash, nil
+				var err error
+				l, err = segment.Open("/raft", segment.Options{FS: errorfs.Wrap(disk, mayCrash), SegmentBytes: 20 + 10*int(seed)})
+				require.NoError(t, err, when)
+				now = recovered(t, l, possible, when)
+				possible = []logModel{now.clone()}
+			}
+			var b raftlog.Batch
+			for range 1 + rng.IntN(2) {
+				now.step(rng, &b)
+			}
+			d := []engine.Durability{engine.Buffered, engine.Synced}[rng.IntN(2)]
+			require.NoError(t, l.Write(&b, d), when)
+			if d == engine.Synced && afterCrash == nil {
+				possible = nil
+			}
+			possible = append(possible, now.clone())
+			require.Empty(t, now.diff(t, l), when)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+// The format of a segment. It is a sequence of frames, and an empty frame seals it. A frame holds the records of whole batches.
+//
+//	frame    segment u32, offset u32, length u32, crc32c u32; records
+//	record   length u32; kind, region; then by kind:
+//	           entry     index, term, type; data
+//	           state     term, vote, commit, truncated index and term, last index and term;
+//	                     with a pending snapshot: length of the file name; file name, header
+//	           removal   nothing
+//
+// A u32 is little endian, and the other numbers are uvarints. A frame contains its own segment number and offset, so the old
+// frames of a reused file are invalid. Its checksum covers the rest of the frame.
+
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/raft"
+)
+
+const (
+	headerBytes = 16 // of a frame
+	lengthBytes = 4  // of a record
+)
+
+// The kinds of records.
+const (
+	entryRecord = iota + 1
+	stateRecord
+	removalRecord
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	order      = binary.LittleEndian
+)
+
+func checksum(p []byte) uint32 { return crc32.Checksum(p, castagnoli) }
+
+func frameChecksum(frame []byte) uint32 {
+	return crc32.Update(checksum(frame[:12]), castagnoli, frame[headerBytes:])
+}
+
+// finishFrame fills in the header of a frame.
+func finishFrame(frame []byte, segment uint32, offset int) {
+	order.PutUint32(frame, segment)
+	order.PutUint32(frame[4:], uint32(offset))
+	order.PutUint32(frame[8:], uint32(len(frame)-headerBytes))
+	order.PutUint32(frame[12:], frameChecksum(frame))
+}
+
+// frameAt returns the records of the frame at an offset of a segment, and false if no valid frame begins there.
+func frameAt(content []byte, segment uint32, offset int) ([]byte, bool) {
+	p := content[offset:]
+	if len(p) < headerBytes || order.Uint32(p) != segment || order.Uint32(p[4:]) != uint32(offset) {
+		return nil, false
+	}
+	size := headerBytes + uint64(order.Uint32(p[8:]))
+	if size > uint64(len(p)) || order.Uint32(p[12:]) != frameChecksum(p[:size]) {
+		return nil, false
+	}
+	return p[headerBytes:size], true
+}
+
+// hasFrameFrom reports whether a valid frame begins at or after an offset.
+func hasFrameFrom(content []byte, segment uint32, offset int) bool {
+	for start := order.AppendUint32(nil, segment); ; offset++ {
+		skip := bytes.Index(content[offset:], start)
+		if skip < 0 {
+			return false
+		}
+		offset += skip
+		if _, ok := frameAt(content, segment, offset); ok {
+			return true
+		}
+	}
+}
+
+// record is a decoded record. The kind says whether entry or state is set.
+type record struct {
+	kind, region uint64
+	entry        raft.Entry
+	state        raftlog.State
+}
+
+// appendTo appends the encoded record to p.
+func (r *record) appendTo(p []byte) []byte {
+	start := len(p)
+	p = appendNumbers(order.AppendUint32(p, 0), r.kind, r.region)
+	switch e, s := &r.entry, &r.state; r.kind {
+	case entryRecord:
+		p = append(appendNumbers(p, e.Index, e.Term, uint64(e.Type)), e.Data...)
+	case stateRecord:
+		p = appendNumbers(p, s.Hard.Term, s.Hard.Vote, s.Hard.Commit, s.Truncated.Index, s.Truncated.Term, s.Last.Index, s.Last.Term)
+		if in := s.Install; in != nil {
+			p = append(append(appendNumbers(p, uint64(len(in.File))), in.File...), in.Header...)
+		}
+	}
+	order.PutUint32(p[start:], uint32(len(p)-start))
+	return p
+}
+
+// decodeRecord returns the first record of p and its size. The checksum of p must have been verified. An entry shares the memory of p.
+func decodeRecord(p []byte) (r record, size int) {
+	size = int(order.Uint32(p))
+	p = readNumbers(p[lengthBytes:size:size], &r.kind, &r.region)
+	var n uint64
+	switch e, s := &r.entry, &r.state; r.kind {
+	case entryRecord:
+		if p = readNumbers(p, &e.Index, &e.Term, &n); len(p) > 0 {
+			e.Data = p
+		}
+		e.Type = raft.EntryType(n)
+	case stateRecord:
+		p = readNumbers(p, &s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term, &s.Last.Index, &s.Last.Term)
+		if len(p) > 0 {
+			p = readNumbers(p, &n)
+			s.Install = &raftlog.Install{File: string(p[:n]), Header: bytes.Clone(p[n:])}
+		}
+	}
+	return r, size
+}
+
+func appendNumbers(p []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		p = binary.AppendUvarint(p, n)
+	}
+	return p
+}
+
+func readNumbers(p []byte, numbers ...*uint64) (rest []byte) {
+	for _, n := range numbers {
+		value, size := binary.Uvarint(p)
+		*n, p = value, p[size:]
+	}
+	return p
+}

@@ -1,0 +1,127 @@
+// Recovery: Open reads all segments, oldest first, and builds the index.
+
+package segment
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/raftstore/raftlog"
+)
+
+// Options configure a log. The zero value is a good default.
+type Options struct {
+	FS vfs.FS // nil: the real file system
+
+	// SegmentBytes is the size at which a segment is sealed. The entries of the last four segments are cached. Default: 8 MiB.
+	SegmentBytes int
+}
+
+// Open opens the log in dir, which it creates if it is missing. The caller must make sure that no other process uses dir. Everything that
+// Open finds is durable when it returns. Errors: raftlog.ErrCorrupt, those of the file system.
+func Open(dir string, opts Options) (*Log, error) {
+	l := &Log{
+		files:        files{fs: cmp.Or(opts.FS, vfs.Default), dir: dir, active: 1},
+		segmentBytes: cmp.Or(opts.SegmentBytes, 8<<20),
+		regions:      map[uint64]*regionLog{},
+	}
+	if err := l.recover(); err != nil {
+		return nil, fmt.Errorf("open the raft log: %w", errors.Join(err, l.files.close()))
+	}
+	return l, nil
+}
+
+// foundEntry is an entry record, which may be garbage.
+type foundEntry struct {
+	index uint64
+	slot
+}
+
+func (l *Log) recover() error {
+	f := &l.files
+	if err := f.fs.MkdirAll(f.dir, 0o755); err != nil {
+		return err
+	}
+	segments, err := f.list()
+	if err != nil {
+		return err
+	}
+	if len(segments) == 0 {
+		return errors.Join(f.syncDir(f.fs.PathDir(f.dir)), f.openActive())
+	}
+	found := map[uint64][]foundEntry{} // by region, oldest first
+	for i, segment := range segments {
+		if i > 0 {
+			if segment != f.active+1 {
+				return fmt.Errorf("%w: %s is missing", raftlog.ErrCorrupt, f.path(f.active+1))
+			}
+			f.sealed = append(f.sealed, f.offset)
+		}
+		f.active = segment
+		if f.offset, err = l.loadSegment(segment, i == len(segments)-1, found); err != nil {
+			return err
+		}
+	}
+	regions, _ := l.Regions()
+	for _, id := range regions {
+		if err := l.fillSlots(l.regions[id], found[id]); err != nil {
+			return err
+		}
+	}
+	if err := f.openActive(); err != nil {
+		return err
+	}
+	return f.rotate() // no new frame mixes with the remains of a torn one
+}
+
+// loadSegment reads the frames of a segment, and returns where its records end.
+func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundEntry) (offset int, err error) {
+	content, err := l.files.content(segment)
+	if err != nil {
+		return 0, err
+	}
+	for {
+		records, ok := frameAt(content, segment, offset)
+		if !ok && (!isLast || hasFrameFrom(content, segment, offset)) { // no crash leaves that (S1, S2)
+			return 0, l.damaged(segment, offset)
+		}
+		if len(records) == 0 {
+			return offset, nil
+		}
+		for offset += headerBytes; len(records) > 0; {
+			r, size := decodeRecord(records)
+			at := location{segment, uint32(offset), uint32(size), checksum(records[:size])}
+			switch r.kind {
+			case entryRecord:
+				found[r.region] = append(found[r.region], foundEntry{r.entry.Index, slot{at, r.entry.Term}})
+			case stateRecord:
+				l.regions[r.region] = &regionLog{id: r.region, state: r.state, stateAt: at}
+			case removalRecord:
+				delete(l.regions, r.region)
+			}
+			records, offset = records[size:], offset+size
+		}
+	}
+}
+
+// fillSlots points the slot of each index in a region's log to the newest record with that index.
+func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
+	first, last := r.state.Truncated.Index+1, r.state.Last.Index
+	r.slots = make([]slot, last+1-first)
+	for _, e := range found {
+		if first <= e.index && e.index <= last {
+			r.slots[e.index-first] = e.slot
+		}
+	}
+	for i, s := range r.slots {
+		if s.size == 0 {
+			return fmt.Errorf("%w: entry %d of region %d is missing in %s", raftlog.ErrCorrupt, first+uint64(i), r.id, l.files.dir)
+		}
+	}
+	l.count(r, r.slots, 1)
+	l.liveBytes += int(r.stateAt.size)
+	return nil
+}

@@ -1,0 +1,172 @@
+// Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes them to the data store.
+//
+//	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┬─► applied position, answers
+//	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┘
+//
+// Two rules keep the rest of the replica as it is without this optimization:
+//
+//   - The applied position includes the entries of a task only after the data store has them. Reads, leases, views and log compaction
+//     all depend on that position, so they wait for the task.
+//   - The loop applies every entry that may change the region, and only while the peer has no task. So the region doesn't change
+//     during a task, and the task needs no more than a copy of it.
+
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// applyQueue has the committed entries that raft has returned and that are not applied yet.
+type applyQueue struct {
+	task    *ApplyTask   // has the oldest entries; nil if there is no task
+	entries []raft.Entry // come after the entries of task and of merge.postponed
+	bytes   uint64       // of the Data of entries
+}
+
+// push adds entries to the end.
+func (q *applyQueue) push(entries []raft.Entry) {
+	q.entries = append(q.entries, entries...)
+	for i := range entries {
+		q.bytes += uint64(len(entries[i].Data))
+	}
+}
+
+// pop removes the first n entries and returns them.
+func (q *applyQueue) pop(n int) []raft.Entry {
+	first := q.entries[:n:n]
+	if q.entries = q.entries[n:]; len(q.entries) == 0 {
+		q.entries = nil // an idle region keeps no entry in memory
+	}
+	for i := range first {
+		q.bytes -= uint64(len(first[i].Data))
+	}
+	return first
+}
+
+// isWrite reports whether an entry holds a command.Write.
+func isWrite(e *raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsWrite(e.Data) }
+
+// ApplyTask is consecutive writes of one region. Between StartApply and End it belongs to the background thread.
+type ApplyTask struct {
+	region  region.Region
+	applied raftlog.Position // before the first entry
+	entries []raft.Entry
+
+	results []error // the answer for the proposer of each entry; set by ApplyJob.Batches
+	ended   bool    // the data store has the writes; only the loop uses this field
+}
+
+// End reports that the data store has the writes of the task. The peer's next turn acts on that.
+func (t *ApplyTask) End() { t.ended = true }
+
+// Applying reports whether the background thread may still write data of this peer: it has a task that has not ended. The
+// store doesn't destroy such a peer.
+func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
+
+// countForTask returns how many entries at the head of the queue a new task may take now: all writes (isWrite) before the first other
+// entry. It returns 0
+//
+//   - while earlier entries are not applied: those of queue.task or of merge.postponed;
+//   - while a merge has frozen the region (merge.source). Its target may delete this peer's records in any turn, and a task would
+//     write the applied position again.
+func (r *Replica) countForTask() int {
+	if r.queue.task != nil || r.merge.postponed != nil || r.merge.source != nil {
+		return 0
+	}
+	if i := slices.IndexFunc(r.queue.entries, func(e raft.Entry) bool { return !isWrite(&e) }); i >= 0 {
+		return i
+	}
+	return len(r.queue.entries)
+}
+
+// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: there is one, all earlier entries are
+// applied (queue.task, merge.postponed), and no task may take it (countForTask).
+func (r *Replica) nextIsForLoop() bool {
+	return len(r.queue.entries) > 0 && r.queue.task == nil && r.merge.postponed == nil && r.countForTask() == 0
+}
+
+// CanStartApply reports whether StartApply would return a task.
+func (r *Replica) CanStartApply() bool { return r.countForTask() > 0 }
+
+// StartApply moves the entries that countForTask counts from the queue to a new task, which has the present region and applied
+// position. The task is queue.task afterwards. Without such entries StartApply changes nothing and returns nil.
+func (r *Replica) StartApply() *ApplyTask {
+	n := r.countForTask()
+	if n == 0 {
+		return nil
+	}
+	r.queue.task = &ApplyTask{region: r.region, applied: r.applied, entries: r.queue.pop(n)}
+	return r.queue.task
+}
+
+// finishApply is the first step of each turn. It does nothing unless queue.task has ended. Then, afterwards,
+//
+//   - the applied position is that of the task's last entry, and inProgress.applied is its index, which Done reports to raft;
+//   - every proposal whose outcome these entries decide has its answer (proposalQueue.entryApplied, with the task's results);
+//   - the peer has no task.
+func (r *Replica) finishApply(w *Work) {
+	t := r.queue.task
+	if t == nil || !t.ended {
+		return
+	}
+	for i := range t.entries {
+		e := &t.entries[i]
+		r.applied = raftlog.Position{Index: e.Index, Term: e.Term}
+		r.proposals.entryApplied(e.Index, e.Term, t.results[i], w)
+	}
+	r.inProgress.applied = r.applied.Index
+	r.queue.task = nil
+}
+
+// applyQueued applies the queued entries that are for the loop. It also bounds the queue: while the queue is full, committed
+// entries wait in the log, and a leader soon refuses proposals (raft.Config.MaxUncommittedBytes).
+func (r *Replica) applyQueued(w *Work) error {
+	if !r.cfg.AsyncApply {
+		return nil
+	}
+	for r.nextIsForLoop() {
+		if err := r.apply(r.postponeMerges(r.queue.pop(1)), w); err != nil {
+			return err
+		}
+		if err := r.applyPostponed(w); err != nil {
+			return err
+		}
+	}
+	r.node.PauseApply(r.installing() || r.queue.bytes >= r.cfg.Limits.MaxApplyQueueBytes)
+	return nil
+}
+
+// ApplyJob is the tasks of several regions, which share their batches.
+type ApplyJob struct {
+	Tasks []*ApplyTask
+	work  Work // only Data is used; it keeps its memory for the next job
+}
+
+// Batches decodes and checks the entries, and returns the batches for the data store. They are valid until the next call. It uses
+// nothing of a Replica, so it may run in another goroutine. Error: ErrCorrupt.
+func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
+	j.work.Data.reset()
+	var state Replica // a write depends only on the region and the applied position
+	for _, t := range j.Tasks {
+		state.id, state.region, state.applied = t.region.ID, t.region, t.applied
+		a := applier{Replica: &state, w: &j.work}
+		t.results = make([]error, len(t.entries))
+		for i := range t.entries {
+			e := &t.entries[i]
+			result, err := a.applyEntry(e)
+			if err != nil {
+				return nil, fmt.Errorf("region %d: applying entry %d of term %d: %w", a.id, e.Index, e.Term, err)
+			}
+			t.results[i], a.applied = result, raftlog.Position{Index: e.Index, Term: e.Term}
+		}
+		a.finishBatch(a.batchFor(0))
+	}
+	return j.work.Data.Batches(), nil
+}

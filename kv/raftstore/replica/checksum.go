@@ -1,0 +1,80 @@
+// The consistency check. Replicas that have applied the same entries must have the same data. Raft can't notice if they don't, after a
+// bug or a damaged disk.
+//
+//	leader         proposes command.ComputeChecksum
+//	each replica   applies it: the batch for the data store ends here
+//	each driver    takes an engine snapshot right after that batch, and computes the checksum in the background
+//	package admin  collects the checksums and compares them
+//
+// The region serves requests meanwhile. A replica that gets a snapshot instead of the entry has no checksum.
+
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"hash/crc64"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/region"
+)
+
+// Checksum requests the checksum of a region's data at an index of its log.
+type Checksum struct {
+	RegionID uint64
+	Index    uint64
+	Range    region.Range
+	After    *engine.Batch // of Work.Data: the engine snapshot must be taken between this batch and the next
+}
+
+// CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request with this id is answered when the entry
+// is applied here. An error is the answer: those of CheckLeader and propose.
+func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
+	if err := r.CheckLeader(rc); err != nil {
+		return err
+	}
+	data, err := command.Encode(command.ComputeChecksum{Epoch: r.region.Epoch})
+	if err != nil {
+		return err
+	}
+	return r.propose(id, r.node.Propose(data))
+}
+
+// applyComputeChecksum requests the checksum at index, unless the region's epoch has changed since the proposal
+// (EpochNotMatchError) or this peer was removed.
+func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64) error {
+	if c.Epoch != a.region.Epoch {
+		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
+	}
+	if a.removed == nil {
+		a.w.Checksums = append(a.w.Checksums, Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: a.batchFor(0)})
+		a.w.Data.endBatch()
+	}
+	return nil
+}
+
+// ChecksumOf returns the CRC-64 of all client key-value pairs in a range, with their column families and lengths. Errors: those
+// of the engine, and ctx.Err().
+func ChecksumOf(ctx context.Context, data engine.Snapshot, keys region.Range) (uint64, error) {
+	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	var head []byte
+	for _, cf := range engine.ClientCFs {
+		it, err := data.Iterator(cf, engine.IterOptions{Lower: keys.Start, Upper: keys.End})
+		if err != nil {
+			return 0, err
+		}
+		for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
+			key, value := it.Key(), it.Value()
+			head = binary.AppendUvarint(append(head[:0], byte(cf)), uint64(len(key)))
+			head = append(binary.AppendUvarint(head, uint64(len(value))), key...)
+			sum.Write(head)
+			sum.Write(value)
+		}
+		if err := errors.Join(it.Close(), ctx.Err()); err != nil {
+			return 0, err
+		}
+	}
+	return sum.Sum64(), nil
+}

@@ -1,0 +1,198 @@
+// Log compaction: the leader decides how much of the log may go, each replica truncates its own log when its data is durable.
+//
+//	leader    the log is too long ──► proposes CompactLog{Index, Term}
+//	each      applies it: target = Index                     (the log stays as it is)
+//	replica   asks for a sync of the data store: durable = applied   (SyncData, DataSynced)
+//	          truncates the log up to min(target, durable)
+//
+// The log is the redo log of the data store, which does not sync its writes. An entry must stay until its effect is durable in
+// the data store (R6): otherwise a crash could lose the effect and the entry.
+
+package replica
+
+import (
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/raft"
+)
+
+// compaction is the state of a replica's log compaction.
+//
+//	truncated    target                 last
+//	 │ to truncate │           │         │
+//	 └─────────────┴───────────┴─────────┘
+//	               └─────── bytes ───────┘
+type compaction struct {
+	truncated raftlog.Position // the entry before the first one in the log
+	target    uint64           // the log may be truncated up to here; at least truncated.Index
+	durable   uint64           // entries up to here are applied and durable in the data store
+	bytes     uint64           // estimated size of the entries after target
+	requested uint64           // the store wants target to reach this index, to limit all its logs together
+
+	term     uint64 // the last term in which this peer led and ticked
+	floor    uint64 // target at its first tick in that term
+	proposed uint64 // index of the entry that holds its last CompactLog of that term; 0 if none
+}
+
+// entryOverheadBytes is what an entry takes in the log besides its data.
+const entryOverheadBytes = 32
+
+// compactedTo returns the state of a log that starts after p.
+func compactedTo(p raftlog.Position) compaction { return compaction{truncated: p, target: p.Index} }
+
+// appended adds entries to the estimate. Entries that they overwrite are not subtracted.
+func (c *compaction) appended(entries []raft.Entry) {
+	for i := range entries {
+		c.bytes += uint64(len(entries[i].Data)) + entryOverheadBytes
+	}
+}
+
+// enterTerm resets floor and proposed when this peer leads in a new term: earlier proposals may be lost.
+func (c *compaction) enterTerm(term uint64) {
+	if c.term != term {
+		c.term, c.floor, c.proposed = term, c.target, 0
+	}
+}
+
+// RequestCompaction makes the leader compact the entries that it has applied, even if its log is within the limits. As always, it waits
+// for followers that lack them.
+func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
+
+// CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction would not help: this peer doesn't
+// lead, or the last request is still pending.
+func (r *Replica) CompactableBytes() uint64 {
+	if !r.node.IsLeader() || r.compact.target < r.compact.requested {
+		return 0
+	}
+	return r.compact.bytes
+}
+
+// applyCompactLog applies a command.CompactLog, the entry at index own: target becomes cmd.Index, and the log may be truncated up
+// to there (truncateLog). The command has no effect if
+//
+//   - cmd.Index is not after target, or not before own;
+//   - this log has another term at cmd.Index (TermOf).
+//
+// bytes stays proportional to the number of entries between target and the end of the log (LastIndex). Errors are those of the
+// log.
+func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
+	c := &r.compact
+	if cmd.Index <= c.target || cmd.Index >= own {
+		return nil
+	}
+	term, err := r.node.TermOf(cmd.Index)
+	if err != nil || term != cmd.Term {
+		return err
+	}
+	last := r.node.LastIndex()
+	c.bytes = uint64(float64(c.bytes) * float64(last-cmd.Index) / float64(last-c.target))
+	c.target = cmd.Index
+	return nil
+}
+
+// tickCompaction proposes a command.CompactLog if this peer leads, logTooLong reports true, and compactionIndex returns an index.
+// The command carries that index and the term of its entry (TermOf).
+//
+// At most one proposal is pending in a term: proposed is the index of the proposal's own entry, and the proposal is pending until
+// that entry is applied. A proposal from an earlier term may be lost and doesn't count, so every tick of a leader begins with
+// [compaction.enterTerm]. If raft drops the proposal, or TermOf fails, a later tick tries again.
+func (r *Replica) tickCompaction() {
+	c := &r.compact
+	if !r.node.IsLeader() {
+		return
+	}
+	c.enterTerm(r.node.Term())
+	if c.proposed > r.applied.Index || !r.logTooLong() {
+		return
+	}
+	index := r.compactionIndex()
+	if index == 0 {
+		return
+	}
+	term, err := r.node.TermOf(index)
+	if err != nil {
+		return // raft reads the log, too, and reports the error
+	}
+	data, err := command.Encode(command.CompactLog{Index: index, Term: term})
+	if err == nil && r.node.Propose(data) == nil {
+		c.proposed = r.node.LastIndex()
+	}
+}
+
+// logTooLong reports whether the log after target exceeds a limit: more than CompactEntries applied entries, or more than
+// CompactBytes in all. The log is also too long until target has reached requested ([Replica.RequestCompaction]).
+func (r *Replica) logTooLong() bool {
+	if r.compact.target < r.compact.requested {
+		return true
+	}
+	limits := &r.cfg.Limits
+	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
+}
+
+// compactionIndex returns the index up to which the leader's log can be truncated: the largest applied index that every member
+// has, in its log (Match in raft.Status) or in the snapshot that is being sent to it (Snapshot).
+//
+//   - If both are 0, the leader has not heard from the member in this term. The member then counts as having the log up to floor.
+//   - Members that lag too far (lagsTooFar) are ignored. They will get a snapshot.
+//
+// The result is 0 if it would free no entry, or less than an eighth of the entries between target and the end of the log: each
+// compaction costs an entry.
+func (r *Replica) compactionIndex() uint64 {
+	status := r.node.Status()
+	last, target := status.LastIndex, r.compact.target
+	upTo := r.applied.Index
+	for i := range status.Progress {
+		p := &status.Progress[i]
+		has := max(p.Match, p.Snapshot)
+		if has == 0 {
+			has = r.compact.floor
+		}
+		if !r.lagsTooFar(last - min(has, last)) {
+			upTo = min(upTo, has)
+		}
+	}
+	if 8*upTo < 7*target+last { // 8*(upTo-target) < last-target, without negative numbers
+		return 0
+	}
+	return upTo
+}
+
+// lagsTooFar reports whether a member that lacks this many entries at the end of the log is too far behind to wait for: it lacks
+// more than MaxLagEntries, or more than MaxLagBytes. Each entry counts with the average size of the entries after target. There
+// may be no entries after target.
+func (r *Replica) lagsTooFar(entries uint64) bool {
+	after := max(1, r.node.LastIndex()-r.compact.target)
+	return entries > r.cfg.Limits.MaxLagEntries ||
+		float64(r.compact.bytes)*float64(entries)/float64(after) > float64(r.cfg.Limits.MaxLagBytes)
+}
+
+// NeedsDataSync reports whether a sync of the data store would let the log be truncated further: target is after both durable and
+// truncated. It also returns the applied index, which becomes durable if such a sync starts after this turn's writes.
+func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
+	c := &r.compact
+	return r.applied.Index, c.target > max(c.durable, c.truncated.Index)
+}
+
+// DataSynced reports that everything applied up to an index is durable in the data store. durable never decreases.
+func (r *Replica) DataSynced(applied uint64) {
+	r.compact.durable = max(r.compact.durable, applied)
+}
+
+// truncateLog removes the entries up to the smaller of target and durable from the log (Batch.Compact in w.Log). truncated is the
+// position of the last removed entry, with its term (TermOf). If nothing can be removed, nothing changes.
+//
+// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors are those of the log.
+func (r *Replica) truncateLog(w *Work) error {
+	c := &r.compact
+	upTo := min(c.target, c.durable)
+	if upTo <= c.truncated.Index {
+		return nil
+	}
+	term, err := r.node.TermOf(upTo)
+	if err != nil {
+		return err
+	}
+	c.truncated = raftlog.Position{Index: upTo, Term: term}
+	w.Log.Compact(r.id, c.truncated)
+	return nil
+}

@@ -1,0 +1,282 @@
+// Receiving snapshots: how a snapshot replaces a region's log and data so that a crash never leaves half of it.
+//
+//	received    the file is complete and durable; raft is asked whether it wants the snapshot (MsgSnap)
+//	   │          if not, the file is deleted
+//	accepted    one synced write drops the log and records the file to install, with the new hard state
+//	   │          from here on there is no way back; a restart installs the file again
+//	installing  the data is replaced in the background; the peer votes and accepts entries, but applies and serves nothing
+//	   │
+//	installed   the data and the applied position are durable; the install record is cleared and the file deleted
+//
+// The last batch of an installation holds the applied position, so the position in the data store tells whether a snapshot is
+// installed. Therefore the install record is cleared without a sync: a restart finds the position and clears it again.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// installation is the state of received snapshots.
+type installation struct {
+	received     []Install     // since the last turn; raft takes at most one of them
+	current      *Install      // accepted, not installed yet
+	replaced     region.Region // the region before current was accepted; see clearReplaced
+	startPending bool          // the next Work must start the installation of current
+	installed    string        // the file that was installed; its install record must still be cleared
+	started      uint64        // how many installations were started
+}
+
+// installing reports whether a snapshot is being installed.
+func (r *Replica) installing() bool { return r.install.current != nil }
+
+// appliedOrInstalling returns the applied index that raft is told: during an installation, the snapshot's index.
+func (r *Replica) appliedOrInstalling() uint64 {
+	if r.installing() {
+		return r.install.current.Header.Position.Index
+	}
+	return r.applied.Index
+}
+
+// ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it returns nil, the file belongs to
+// the replica and ends up in Work.Installs or Work.Discards. If it returns a RefusedError, nothing has changed and the caller
+// deletes the file. Other errors are those of the log.
+//
+// A snapshot is refused, in this order,
+//
+//   - if it is for another peer, or this peer was removed (StalePeer);
+//   - while another snapshot is being installed (Installing);
+//   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
+//   - if its header contradicts itself (checkHeader; BadSnapshot);
+//   - if raft refuses it (convertStepError).
+//
+// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data. The peer cache knows the sender
+// by then (peerCache.insert). Until the next Ready says which snapshot raft took, if any, install.received holds this snapshot.
+func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
+	switch {
+	case header.To.ID != r.peer.ID || r.removed != nil:
+		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", header.To, r.peer))
+	case r.installing():
+		return refuse(Installing, nil)
+	case header.Region.Epoch.OlderThan(r.region.Epoch):
+		return refuse(StaleEpoch, fmt.Errorf("epoch %v, ours is %v", header.Region.Epoch, r.region.Epoch))
+	}
+	if err := checkHeader(header); err != nil {
+		return refuse(BadSnapshot, err)
+	}
+	r.peers.insert(header.From)
+	err := r.node.Step(raft.Message{Type: raft.MsgSnap, From: header.From.ID, To: header.To.ID, Term: header.Term,
+		Snapshot: &raft.Snapshot{Data: []byte(file), Metadata: metadata(header)}})
+	if err != nil {
+		return r.convertStepError(err)
+	}
+	r.install.received = append(r.install.received, Install{RegionID: r.id, File: file, Header: *header})
+	return nil
+}
+
+func metadata(header *snapshot.Header) raft.SnapshotMetadata {
+	return raft.SnapshotMetadata{Index: header.Position.Index, Term: header.Position.Term, ConfState: header.ConfState}
+}
+
+// Overlaps reports whether the peer holds keys of a range, or has received a snapshot with such keys.
+func (r *Replica) Overlaps(keys region.Range) bool {
+	if r.Initialized() && r.region.Range.Overlaps(keys) {
+		return true
+	}
+	return slices.ContainsFunc(r.install.received, func(in Install) bool { return in.Header.Region.Range.Overlaps(keys) })
+}
+
+// checkHeader returns an error if a snapshot's header contradicts itself: it names two regions, the receiver is not a peer of the
+// region, the range is empty, or a member of the configuration is not a peer of the region.
+func checkHeader(header *snapshot.Header) error {
+	reg, conf := &header.Region, &header.ConfState
+	switch {
+	case reg.ID != header.RegionID:
+		return fmt.Errorf("the header describes region %d, the snapshot is of region %d", reg.ID, header.RegionID)
+	case !slices.Contains(reg.Peers, header.To):
+		return fmt.Errorf("peer %v is not among the peers %v", header.To, reg.Peers)
+	case reg.Range.IsEmpty():
+		return errors.New("its range is empty")
+	}
+	for _, ids := range [][]uint64{conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext} {
+		for _, id := range ids {
+			if !slices.ContainsFunc(reg.Peers, func(p region.Peer) bool { return p.ID == id }) {
+				return fmt.Errorf("member %d of the configuration is not among the peers %v", id, reg.Peers)
+			}
+		}
+	}
+	return nil
+}
+
+// acceptSnapshot decides about the snapshots received since the last turn (install.received, which is empty afterwards). taken is
+// the one that raft took, with the file name as Data; nil if it took none. The files of all others are in Work.Discards.
+//
+// The turn's write to the log drops the region's log and records the position, the file and the encoded header of the taken
+// snapshot (Batch.Install, after ensureLogExists). Afterwards
+//
+//   - the proposals whose outcome the snapshot decides have their answers (proposalQueue.snapshotAccepted);
+//   - the snapshot is current, and the replica has its region and configuration, but not yet its position (Replica.adopt);
+//   - raft applies nothing until the data is installed (raft.PauseApply), and the installation starts in this turn (startPending,
+//     startInstall).
+//
+// Errors: those of snapshot.EncodeHeader.
+func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
+	received := r.install.received
+	r.install.received = nil
+	for i := range received {
+		in := &received[i]
+		if taken == nil || in.File != string(taken.Data) {
+			w.Discards = append(w.Discards, in.File)
+			continue
+		}
+		encoded, err := snapshot.EncodeHeader(in.Header)
+		if err != nil {
+			return err
+		}
+		r.ensureLogExists(w)
+		w.Log.Install(r.id, in.Header.Position, raftlog.Install{File: in.File, Header: encoded})
+		r.proposals.snapshotAccepted(in.Header.Position, w)
+		r.adopt(in)
+		r.node.PauseApply(true)
+		r.install.startPending = true
+		r.startInstall(w)
+	}
+	return nil
+}
+
+// adopt makes a snapshot current and takes over its region and configuration. Log compaction starts anew at the snapshot's
+// position. The snapshot may cover a split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge
+// state.
+func (r *Replica) adopt(in *Install) {
+	header := &in.Header
+	r.install.current, r.install.replaced = in, r.region
+	r.region, r.conf = header.Region, header.ConfState
+	r.merge = merging{requests: r.merge.requests}
+	r.queue = applyQueue{} // the snapshot covers these entries
+	r.compact = compactedTo(header.Position)
+}
+
+// startInstall adds the installation of the current snapshot to Work.Installs if startPending is set, and clears that flag.
+// Install.Records is a batch of its own with the records that complete the installation: this peer with the snapshot's region
+// and configuration (PutRecord), and the snapshot's position as the applied one (PutApplied).
+//
+// The counter started, which views publish as Installs, grows by one: from now on, an engine snapshot may hold a mixture of old
+// and new data.
+func (r *Replica) startInstall(w *Work) {
+	if !r.install.startPending {
+		return
+	}
+	r.install.startPending = false
+	r.install.started++
+	in := *r.install.current
+	in.Records = new(engine.Batch)
+	PutRecord(in.Records, &Record{Peer: r.peer, Region: in.Header.Region, ConfState: in.Header.ConfState})
+	PutApplied(in.Records, r.id, in.Header.Position)
+	w.Installs = append(w.Installs, in)
+}
+
+// Installed reports that the snapshot in a file is installed and durable in the data store. It returns false, and changes
+// nothing, if the peer is not installing that file.
+//
+// Otherwise the snapshot's position becomes the applied one, no snapshot is current, and raft applies entries again
+// (raft.PauseApply). The next turn clears the install record of the file (installed).
+func (r *Replica) Installed(file string) bool {
+	in := r.install.current
+	if in == nil || in.File != file {
+		return false
+	}
+	r.applied = in.Header.Position
+	r.install.current, r.install.installed = nil, file
+	r.node.PauseApply(false)
+	return true
+}
+
+// clearInstalled cleans up after a finished installation, once: it clears the install record (Batch.Installed) and deletes the
+// file (Work.Discards). It asks for no sync: if a crash restores the record, resumeInstall finds the snapshot installed. The
+// file may be gone by then. Without an installed snapshot, clearInstalled does nothing.
+func (r *Replica) clearInstalled(w *Work) {
+	if r.install.installed == "" {
+		return
+	}
+	w.Log.Installed(r.id)
+	w.Discards = append(w.Discards, r.install.installed)
+	r.install.installed = ""
+}
+
+// resumeInstall continues an installation after a restart. recorded is the install record in the log, or nil if there is none.
+// The applied position in the data store is the last thing that an installation writes:
+//
+//   - at the snapshot's position or after it, the snapshot is installed. It must not be installed again; only its record must be
+//     cleared (installed);
+//   - before it, the recorded snapshot is current (Replica.adopt), and the installation must start again (startPending). The
+//     raft node does not exist yet; start pauses it.
+//
+// Errors are those of snapshot.DecodeHeader.
+func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
+	if recorded == nil {
+		return nil
+	}
+	header, err := snapshot.DecodeHeader(recorded.Header)
+	if err != nil {
+		return fmt.Errorf("region %d: recorded snapshot: %w", r.id, err)
+	}
+	if r.applied.Index >= header.Position.Index {
+		r.install.installed = recorded.File
+		return nil
+	}
+	r.adopt(&Install{RegionID: r.id, File: recorded.File, Header: header})
+	r.install.startPending = true
+	return nil
+}
+
+// clearReplaced deletes the keys that this peer held before it accepted a snapshot, and that the region no longer has. The region
+// was split, and the snapshot covers the split's log entry.
+//
+// The same batch records the new region. So a restart, which accepts the snapshot again, doesn't delete these keys once more:
+// another region of this store may hold them by then.
+func (r *Replica) clearReplaced(w *Work) {
+	old := r.install.replaced
+	r.install.replaced = region.Region{}
+	if len(old.Peers) == 0 || old.Range.Equal(r.region.Range) {
+		return
+	}
+	if v := r.published; v.Peer.ID != raft.None { // a reader that relies on an old lease must notice before the keys are gone
+		v.Installs, v.LeaseUntil = r.install.started, 0
+		w.Revoked = append(w.Revoked, v)
+	}
+	batch := w.Data.batchFor(0)
+	if before := old.Range.Intersect(region.Range{End: r.region.Range.Start}); len(r.region.Range.Start) > 0 && !before.IsEmpty() {
+		deleteRange(batch, before)
+	}
+	if after := old.Range.Intersect(region.Range{Start: r.region.Range.End}); len(r.region.Range.End) > 0 && !after.IsEmpty() {
+		deleteRange(batch, after)
+	}
+	PutRecord(batch, &Record{Peer: r.peer, Region: r.region, ConfState: r.conf})
+}
+
+// discardSnapshots deletes all received and installed files that are not deleted yet.
+func (r *Replica) discardSnapshots(w *Work) {
+	for i := range r.install.received {
+		w.Discards = append(w.Discards, r.install.received[i].File)
+	}
+	if r.install.installed != "" {
+		w.Discards = append(w.Discards, r.install.installed)
+	}
+	r.install.received, r.install.installed = nil, ""
+}
+
+// SnapshotFile returns the name of the file that the peer is installing; empty if there is none.
+func (r *Replica) SnapshotFile() string {
+	if r.install.current == nil {
+		return ""
+	}
+	return r.install.current.File
+}

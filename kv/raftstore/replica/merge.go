@@ -1,0 +1,359 @@
+// Region merges. A region, the source, is merged into a neighbour, the target. Both have a peer on the same stores.
+//
+//	source   ──► PrepareMerge ──► frozen: no reads, writes, splits, changes ──────────┬──► gone
+//	                                 │                                                │
+//	target                           └─► CommitMerge ──► applied: both ranges ────────┘
+//	                                 │
+//	                                 └─► the target has changed ──► RollbackMerge ──► the source serves again
+//
+// The target's log decides. CommitMerge names the target's epoch at which the merge was prepared, so it is applied at this epoch or
+// never. On each store, the target waits until the source's peer has applied its log before PrepareMerge, and then takes over its
+// data in one batch. No data is copied or sent.
+//
+// # What can go wrong
+//
+//   - The source serves a key that the target has changed. So the source gives up its lease before it sends PrepareMerge, and fails
+//     pending reads when it applies it. The target can't have the keys before that.
+//   - A store lacks entries of the source when the target needs its data, and the other stores have deleted the source's log by then.
+//     So PrepareMerge is proposed only if all peers have the leader's whole log. They may never get PrepareMerge itself.
+//   - The source is rolled back although the target has merged it, or will. A store that got a snapshot of the target sees a
+//     newer epoch, but not what changed it. So each region names the regions most recently merged into it (region.Region.Merged).
+//     If the source is not among them, and the epoch is newer, then CommitMerge can never be applied.
+//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither can be committed, and both are rolled back.
+//   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and the store destroys its peer of
+//     the source.
+//
+// TiKV's protocol has the same steps. It also merges while a peer lacks entries: CommitMerge carries them.
+
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// ErrBadMerge : the regions can't be merged like this. The text says why.
+var ErrBadMerge = errors.New("bad merge")
+
+// maxMerged bounds Region.Merged. No member can miss that many merges, because each one needs all of the source's peers.
+const maxMerged = 64
+
+// Merging is the state of a source between PrepareMerge and the end of the merge.
+type Merging struct {
+	Target      uint64
+	TargetEpoch region.Epoch     // at which the target may take over this region
+	Prepared    raftlog.Position // of PrepareMerge
+}
+
+// merging is what a peer knows about merges.
+type merging struct {
+	source    *Merging         // this region is a source; nil if it is not
+	requests  proposalQueue    // of PrepareMerge, which are answered when the merge ends
+	proposed  raftlog.Position // of the last CommitMerge or RollbackMerge that this peer proposed
+	postponed []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
+	awaited   uint64           // that source; 0 if no entry is postponed
+	ended     bool             // the target has taken over this region
+}
+
+// Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has checked that
+// this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. An error is the answer, and
+// nothing was proposed:
+//
+//   - the error of checkMerge;
+//   - BusyError unless every peer, including learners, has this leader's whole log (Match in raft.Status);
+//   - those of command.Encode and propose.
+//
+// Readers have no lease from the proposal on: r.split is the position of its entry, as for a split.
+func (r *Replica) Merge(id uint64, target *region.Region) error {
+	if err := checkMerge(&r.region, target); err != nil {
+		return err
+	}
+	if !r.allHaveLog() {
+		return &region.BusyError{Reason: "a peer of the region lacks entries of the log"}
+	}
+	data, err := command.Encode(command.PrepareMerge{Epoch: r.region.Epoch, Target: target.ID, TargetEpoch: target.Epoch})
+	if err != nil {
+		return err
+	}
+	if err := r.propose(id, r.node.Propose(data)); err != nil {
+		return err
+	}
+	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
+	return nil
+}
+
+// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores. The source may be on either side of
+// the target, and the order of the peers doesn't matter.
+func checkMerge(source, target *region.Region) error {
+	left, right := source.Range, target.Range
+	if bytes.Compare(left.Start, right.Start) > 0 {
+		left, right = right, left
+	}
+	switch {
+	case len(left.End) == 0 || !bytes.Equal(left.End, right.Start):
+		return fmt.Errorf("%w: region %d %v and region %d %v are not neighbours", ErrBadMerge, source.ID, source.Range, target.ID,
+			target.Range)
+	case len(source.Peers) != len(target.Peers) ||
+		slices.ContainsFunc(source.Peers, func(p region.Peer) bool { _, has := target.PeerOn(p.StoreID); return !has }):
+		return fmt.Errorf("%w: region %d has peers %v, region %d has %v; they must be on the same stores", ErrBadMerge, source.ID,
+			source.Peers, target.ID, target.Peers)
+	}
+	return nil
+}
+
+// allHaveLog reports whether every peer has this leader's whole log, durably.
+func (r *Replica) allHaveLog() bool {
+	status := r.node.Status()
+	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
+}
+
+// applyPrepareMerge applies a PrepareMerge, the entry at this position. If the region's epoch has changed since the proposal, or its
+// configuration is joint, nothing changes, and the result is EpochNotMatchError with a.region. Otherwise the region is frozen:
+//
+//   - it has the epoch that frozenEpoch returns, and a.merge.source describes the merge. Its record has both (PutRecord, batchFor);
+//   - the request has moved from a.proposals to a.merge.requests (take, add), so it waits until the merge ends;
+//   - pending reads have failed with the error of CheckMerging;
+//   - the next messages tell the followers that the entry is committed (BroadcastCommit): the target's leader may be on a
+//     follower's store.
+func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
+	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
+		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
+	}
+	a.region.Epoch = frozenEpoch(a.region.Epoch)
+	a.merge.source = &Merging{Target: c.Target, TargetEpoch: c.TargetEpoch, Prepared: at}
+	a.merge.requests.add(a.proposals.take(at))
+	a.reads.failAll(a.CheckMerging(), a.w)
+	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merge.source})
+	a.node.BroadcastCommit()
+	return nil
+}
+
+// CheckMerging returns BusyError while the region is being merged into another one: it serves nothing.
+func (r *Replica) CheckMerging() error {
+	if r.merge.source == nil {
+		return nil
+	}
+	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
+}
+
+// applyCommitMerge applies a CommitMerge in the target. Nothing changes if the region's epoch differs from the command's (the
+// result is EpochNotMatchError with a.region), or if this peer was removed (no error). Otherwise this store has a peer of the
+// source (Config.Peer), which is readyToMerge. That peer may never get PrepareMerge itself, so it must be frozen here
+// (Replica.freeze). Afterwards
+//
+//   - a.region has the keys of both (mergedRegion). No data is copied or deleted;
+//   - one batch (batchFor) has the record of this peer and a tombstone of the source's peer, with the source's region. The same
+//     batch deletes the source's applied position (appliedKey);
+//   - the source's peer has ended (endMerged).
+//
+// err stops the store: the error of freeze; ErrCorrupt if the regions fail checkMerge.
+func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
+	if c.Epoch != a.region.Epoch {
+		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
+	}
+	if a.removed != nil {
+		return nil, nil
+	}
+	source := a.cfg.Peer(c.Source)
+	if err := source.freeze(c.Index); err != nil {
+		return nil, err
+	}
+	if err := checkMerge(&source.region, &a.region); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	a.region = mergedRegion(a.region, source.region)
+	records := a.batchFor(0)
+	records.Delete(engine.Meta, appliedKey(source.id))
+	PutRecord(records, &Record{Peer: source.peer, Region: source.region, ConfState: source.conf, Tombstone: true})
+	PutRecord(records, &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
+	source.endMerged(raftlog.Position{Index: c.Index, Term: c.Term}, &a.region, a.w)
+	return nil, nil
+}
+
+// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its PrepareMerge at index. The target
+// asks again until it has.
+//
+// These entries are in its log and committed, but its leader may be gone. So readyToMerge tells raft that they are committed (CommitTo).
+// That doesn't include the entry at index: this log may lack it, or have another entry in place of PrepareMerge. A peer that is
+// not Initialized, or is installing a snapshot, isn't ready, and raft is told nothing.
+func (r *Replica) readyToMerge(index uint64) bool {
+	if r.installing() || !r.Initialized() {
+		return false
+	}
+	r.node.CommitTo(index - 1)
+	return r.applied.Index >= index-1
+}
+
+// freeze gives the region the epoch after PrepareMerge at index, if this peer has not applied it. Error: ErrCorrupt if the merge was
+// rolled back.
+func (r *Replica) freeze(index uint64) error {
+	switch {
+	case r.merge.source != nil && r.merge.source.Prepared.Index == index:
+		return nil
+	case r.applied.Index >= index:
+		return fmt.Errorf("%w: region %d was merged and rolled back", ErrCorrupt, r.id)
+	}
+	r.region.Epoch = frozenEpoch(r.region.Epoch)
+	return nil
+}
+
+// frozenEpoch returns a region's epoch after PrepareMerge. Both numbers grow, so that no command that was proposed earlier has an
+// effect.
+func frozenEpoch(e region.Epoch) region.Epoch {
+	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
+}
+
+// mergedRegion returns the target after it has taken over a frozen source, its neighbour:
+//
+//   - it has the keys of both, and keeps its id, peers and ConfVer;
+//   - its Version is one more than the higher of the two;
+//   - Merged is target.Merged, then source.Merged, then the source's id, cut to the last maxMerged ids. Copies of the regions share
+//     the old lists, which must not change.
+func mergedRegion(target, source region.Region) region.Region {
+	if bytes.Compare(source.Range.Start, target.Range.Start) < 0 {
+		target.Range.Start = source.Range.Start
+	} else {
+		target.Range.End = source.Range.End
+	}
+	target.Epoch.Version = max(target.Epoch.Version, source.Epoch.Version) + 1
+	merged := slices.Concat(target.Merged, source.Merged, []uint64{source.ID})
+	target.Merged = merged[max(0, len(merged)-maxMerged):]
+	return target
+}
+
+// endMerged ends this peer, whose region is part of another one now. Entries after PrepareMerge never have an effect, so clients
+// can retry pending writes in the target.
+func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *Work) {
+	r.merge.ended = true
+	r.merge.requests.add(r.proposals.take(prepared))
+	r.merge.requests.answerAll(nil, w)
+	r.proposals.answerAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
+	r.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
+	r.discardSnapshots(w)
+	r.RevokeLease(w)
+	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
+}
+
+// Ended reports whether the region was merged into its target, which has this peer's data and has written this peer's tombstone.
+func (r *Replica) Ended() bool { return r.merge.ended }
+
+// applyRollbackMerge applies a RollbackMerge in the source. Nothing changes unless the region is frozen by the very PrepareMerge that the
+// command names. Otherwise the region serves again: a.merge.source is nil, Version grows by one, and the record has both changes. The
+// requests in a.merge.requests fail with EpochNotMatchError, which names the new a.region (answerAll).
+func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
+	if m := a.merge.source; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
+		return
+	}
+	a.merge.source = nil
+	a.region.Epoch.Version++
+	a.merge.requests.answerAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
+	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
+}
+
+// Merging returns the merge of which this region is the source; nil if there is none.
+func (r *Replica) Merging() *Merging { return r.merge.source }
+
+// CommitMerge proposes to take over a source that is prepared for this region and its epoch, if this peer leads and has not proposed it
+// in this term. If the proposal fails, a later tick tries again.
+func (r *Replica) CommitMerge(source *Replica) {
+	m := source.merge.source
+	if r.merge.source != nil || r.installing() {
+		return
+	}
+	r.proposeOnce(command.CommitMerge{Epoch: m.TargetEpoch, Source: source.id, Index: m.Prepared.Index, Term: m.Prepared.Term})
+}
+
+// RollbackMerge proposes to end a merge that can no longer be committed, if this peer, the source, leads and has not proposed it in
+// this term.
+func (r *Replica) RollbackMerge() {
+	at := r.merge.source.Prepared
+	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
+}
+
+// PassLeadership transfers leadership to another voter, if this peer leads. If that fails, a later call chooses again.
+func (r *Replica) PassLeadership() {
+	status := r.node.Status()
+	others := slices.DeleteFunc(status.ConfState.Voters, func(id uint64) bool { return id == r.peer.ID })
+	if r.node.IsLeader() && status.Transferee == raft.None && len(others) > 0 {
+		_ = r.node.TransferLeader(others[r.cfg.Rand.IntN(len(others))])
+	}
+}
+
+func (r *Replica) proposeOnce(c command.Command) {
+	if !r.node.IsLeader() || r.merge.proposed.Term == r.node.Term() && r.merge.proposed.Index > r.applied.Index {
+		return
+	}
+	if data, err := command.Encode(c); err == nil && r.node.Propose(data) == nil {
+		r.merge.proposed = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
+	}
+}
+
+// postponeMerges returns the committed entries before the first CommitMerge. The CommitMerge and all later entries wait for
+// applyPostponed, and raft returns no more entries meanwhile.
+func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
+	n := countBeforeMerge(entries)
+	if n < len(entries) {
+		r.merge.postponed = entries[n:]
+		r.node.PauseApply(true)
+	}
+	return entries[:n]
+}
+
+func countBeforeMerge(entries []raft.Entry) int {
+	isMerge := func(e raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsCommitMerge(e.Data) }
+	if i := slices.IndexFunc(entries, isMerge); i >= 0 {
+		return i
+	}
+	return len(entries)
+}
+
+// applyPostponed applies the postponed entries up to the first CommitMerge whose source is not ready.
+func (r *Replica) applyPostponed(w *Work) error {
+	if r.merge.postponed == nil {
+		if r.merge.source == nil {
+			r.merge.requests.failAll("a snapshot replaced the log", w)
+		}
+		return nil
+	}
+	r.merge.awaited = 0
+	for len(r.merge.postponed) > 0 {
+		entries := r.merge.postponed
+		if r.waitsForSource(&entries[0]) {
+			return nil
+		}
+		n := 1 + countBeforeMerge(entries[1:])
+		if err := r.apply(entries[:n], w); err != nil {
+			return err
+		}
+		r.merge.postponed = entries[n:]
+	}
+	r.merge.postponed = nil
+	r.node.PauseApply(r.installing())
+	return nil
+}
+
+// waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here has not applied its log before
+// PrepareMerge. A CommitMerge without an effect doesn't wait.
+func (r *Replica) waitsForSource(e *raft.Entry) bool {
+	decoded, err := command.Decode(e.Data)
+	c, ok := decoded.(command.CommitMerge)
+	if err != nil || !ok || c.Epoch != r.region.Epoch || r.removed != nil {
+		return false // apply returns the error
+	}
+	if source := r.cfg.Peer(c.Source); source != nil && source.readyToMerge(c.Index) {
+		return false
+	}
+	r.merge.awaited = c.Source
+	return true
+}
+
+// AwaitedSource returns the region whose peer on this store must apply its log before this peer can take it over; 0 if there is none.
+func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }

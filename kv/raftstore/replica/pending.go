@@ -1,0 +1,144 @@
+// Pending proposals: which caller waits for which entry.
+
+package replica
+
+import (
+	"slices"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+)
+
+// proposal is a proposed entry whose caller waits for the outcome. This peer proposed it as the leader of term. Index and term
+// identify the entry everywhere (Log Matching, Raft §5.3).
+type proposal struct {
+	id        uint64
+	index     uint64
+	term      uint64
+	cancelled bool // its caller has given up; see expireCancelled
+}
+
+// proposalQueue holds the pending proposals in the order in which they were made: terms never decrease, and indexes increase
+// within a term. Two proposals of different terms may have the same index. Which of them survives is known when an entry at
+// that index is applied.
+type proposalQueue struct {
+	queue     []proposal
+	cancelled int // an upper bound of the cancelled proposals in the queue
+}
+
+func (q *proposalQueue) len() int { return len(q.queue) }
+
+// push adds a new proposal.
+func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
+
+// entryApplied is called when the entry (index, term) was applied with the result err. It answers and removes these proposals:
+//
+//   - a proposal of an earlier term is lost, whatever its index: StaleCommandError. No entry of an earlier term can follow a
+//     committed entry of this term;
+//   - the proposal with this index and term is this entry: its answer is err, with the term.
+//
+// All others keep waiting: later indexes of this term, and proposals of later terms.
+func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
+	n := 0
+	for n < len(q.queue) && q.queue[n].term < term {
+		w.answer(q.queue[n].id, &region.StaleCommandError{}, 0)
+		n++
+	}
+	if n < len(q.queue) && q.queue[n].term == term && q.queue[n].index == index {
+		w.answer(q.queue[n].id, err, term)
+		n++
+	}
+	q.queue = q.queue[n:]
+}
+
+// snapshotAccepted is called when a snapshot replaces the log up to a position. It answers and removes these proposals:
+//
+//   - index and term are at most the snapshot's: the entry may be part of the snapshot, or may have been overwritten. The
+//     snapshot doesn't tell: UndeterminedError;
+//   - an earlier term and a later index: the proposal is lost, as in entryApplied: StaleCommandError.
+//
+// All others keep waiting.
+func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
+	kept := q.queue[:0]
+	for _, p := range q.queue {
+		switch {
+		case p.index <= upTo.Index && p.term <= upTo.Term:
+			w.answer(p.id, &region.UndeterminedError{Reason: "a snapshot replaced the log"}, 0)
+		case p.term < upTo.Term:
+			w.answer(p.id, &region.StaleCommandError{}, 0)
+		default:
+			kept = append(kept, p)
+		}
+	}
+	q.queue = kept
+}
+
+// take removes and returns the proposal at a position, if there is one. It doesn't answer it.
+func (q *proposalQueue) take(at raftlog.Position) (taken []proposal) {
+	q.queue = slices.DeleteFunc(q.queue, func(p proposal) bool {
+		found := p.index == at.Index && p.term == at.Term
+		if found {
+			taken = append(taken, p)
+		}
+		return found
+	})
+	return taken
+}
+
+// add adds proposals that were taken from another queue. They may be cancelled.
+func (q *proposalQueue) add(taken []proposal) {
+	q.queue = append(q.queue, taken...)
+	q.cancelled += len(taken)
+}
+
+// answerAll answers all proposals with the same result.
+func (q *proposalQueue) answerAll(err error, w *Work) {
+	for _, p := range q.queue {
+		w.answer(p.id, err, 0)
+	}
+	q.queue = nil
+}
+
+// cancel records that a caller has given up. It reports whether the proposal is pending.
+func (q *proposalQueue) cancel(id uint64) bool {
+	for i := range q.queue {
+		if q.queue[i].id == id {
+			q.queue[i].cancelled = true
+			q.cancelled++
+			return true
+		}
+	}
+	return false
+}
+
+// expireCancelled answers the cancelled proposals with UndeterminedError, except those of leadTerm, the term in which this peer
+// leads (0 if it does not lead). While the peer leads in the term of a proposal, the outcome will be known soon, and the caller
+// may hold latches until then.
+//
+// Each turn of each peer calls expireCancelled, so it must be cheap when no proposal is cancelled.
+func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
+	if q.cancelled == 0 {
+		return
+	}
+	q.cancelled = 0
+	kept := q.queue[:0]
+	for _, p := range q.queue {
+		if !p.cancelled || p.term == leadTerm {
+			kept = append(kept, p)
+			if p.cancelled {
+				q.cancelled++
+			}
+			continue
+		}
+		w.answer(p.id, &region.UndeterminedError{Reason: "the request was cancelled"}, 0)
+	}
+	q.queue = kept
+}
+
+// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. It must be cheap for an empty
+// queue, because each turn of each peer calls it.
+func (q *proposalQueue) failAll(reason string, w *Work) {
+	if q.len() > 0 {
+		q.answerAll(&region.UndeterminedError{Reason: reason}, w)
+	}
+}

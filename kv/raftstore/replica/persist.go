@@ -1,0 +1,68 @@
+// Persisting a Ready: what is written to the log, and which messages wait for that write.
+
+package replica
+
+import (
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/raft"
+)
+
+// persist adds a Ready to the work of a turn, which may already hold the work of other peers. Afterwards
+//
+//   - Log has the snapshot (acceptSnapshot), the entries (appendEntries), and the hard state unless it is empty, in this order.
+//     If the log does not know the region, the region is created before its first write (ensureLogExists);
+//   - Durability is Synced if the Ready has MustSync. Otherwise it keeps its value: another peer may need the sync;
+//   - Immediate and Deferred have the Ready's messages (buildMessages);
+//   - each received snapshot is installed or discarded (acceptSnapshot), also if the Ready has none: raft may have refused one.
+func (r *Replica) persist(rd *raft.Ready, w *Work) error {
+	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
+		return err
+	}
+	r.appendEntries(rd.Entries, w)
+	if !rd.HardState.IsEmpty() {
+		r.ensureLogExists(w)
+		w.Log.SetHard(r.id, rd.HardState)
+	}
+	if rd.MustSync {
+		w.Durability = engine.Synced
+	}
+	w.Immediate = r.buildMessages(w.Immediate, rd.Immediate(), w)
+	w.Deferred = r.buildMessages(w.Deferred, rd.Deferred(), w)
+	return nil
+}
+
+// ensureLogExists creates the region in the log. That must come before any other write for the region.
+func (r *Replica) ensureLogExists(w *Work) {
+	if !r.logged {
+		r.logged = true
+		w.Log.Create(r.id, raftlog.Position{}, raft.HardState{})
+	}
+}
+
+// appendEntries appends entries to the log, if there are any.
+func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
+	if len(entries) == 0 {
+		return
+	}
+	w.Log.Append(r.id, entries)
+	r.compact.appended(entries)
+}
+
+// buildMessages appends the raft messages to out and returns it. Each Message names the region, its applied epoch, this peer and
+// the receiver ([peerCache.get]). A message to an unknown receiver is dropped; raft allows messages to be lost.
+//
+// A MsgSnap goes to [Replica.stream] instead, even if its receiver is unknown.
+func (r *Replica) buildMessages(out []Message, messages []raft.Message, w *Work) []Message {
+	for i := range messages {
+		m := &messages[i]
+		to := r.peers.get(m.To)
+		switch {
+		case m.Type == raft.MsgSnap:
+			r.stream(m, to, w)
+		case to.ID != raft.None:
+			out = append(out, Message{RegionID: r.id, From: r.peer, To: to, Epoch: r.region.Epoch, Raft: *m})
+		}
+	}
+	return out
+}

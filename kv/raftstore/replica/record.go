@@ -1,0 +1,179 @@
+// What a store records about its peers: two keys of column family engine.Meta for each region.
+//
+//	'a' region id (8 bytes)   the position up to which the data store has applied the region's log
+//	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
+//
+// A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4 bytes, little endian). The
+// checksum is there because not every engine has its own. Region ids in keys are big endian, which keeps them in order.
+
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionbin"
+	"tinykv/raft"
+)
+
+// Record describes a store's peer of a region, as of the applied position that is written with it.
+type Record struct {
+	Peer      region.Peer
+	Region    region.Region
+	ConfState raft.ConfState
+	Tombstone bool     // the peer was removed and must not be created again
+	Merging   *Merging // set while the region is being merged into another one
+}
+
+const (
+	recordVersion  = 2
+	appliedPrefix  = 'a'
+	regionPrefix   = 'r'
+	recordKeyBytes = 9
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func appliedKey(id uint64) []byte { return recordKey(appliedPrefix, id) }
+func regionKey(id uint64) []byte  { return recordKey(regionPrefix, id) }
+
+func recordKey(prefix byte, id uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, recordKeyBytes), prefix), id)
+}
+
+// PutApplied adds the applied position of a region to a batch.
+func PutApplied(b *engine.Batch, id uint64, p raftlog.Position) {
+	value := binary.AppendUvarint([]byte{recordVersion}, p.Index)
+	value = binary.AppendUvarint(value, p.Term)
+	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: appliedKey(id), Value: seal(value)})
+}
+
+// PutRecord adds the record of a region's peer to a batch.
+func PutRecord(b *engine.Batch, rec *Record) {
+	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: regionKey(rec.Region.ID), Value: rec.encode()})
+}
+
+// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt, those of the engine.
+func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
+	value, err := s.Get(engine.Meta, appliedKey(id))
+	if errors.Is(err, engine.ErrNotFound) {
+		return raftlog.Position{}, false, nil
+	}
+	if err != nil {
+		return raftlog.Position{}, false, fmt.Errorf("applied position of region %d: %w", id, err)
+	}
+	d, err := unseal(value)
+	p := raftlog.Position{Index: d.Number(), Term: d.Number()}
+	if err = errors.Join(err, checkComplete(d)); err != nil {
+		return p, false, fmt.Errorf("applied position of region %d: %w", id, err)
+	}
+	return p, true, nil
+}
+
+// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt, those of the engine.
+func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
+	value, err := s.Get(engine.Meta, regionKey(id))
+	if errors.Is(err, engine.ErrNotFound) {
+		return Record{}, false, nil
+	}
+	if err != nil {
+		return Record{}, false, fmt.Errorf("record of region %d: %w", id, err)
+	}
+	rec, err := decodeRecord(value)
+	if err == nil && rec.Region.ID != id {
+		err = fmt.Errorf("%w: it describes region %d", ErrCorrupt, rec.Region.ID)
+	}
+	if err != nil {
+		return rec, false, fmt.Errorf("record of region %d: %w", id, err)
+	}
+	return rec, true, nil
+}
+
+// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt, those of the engine.
+func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
+	it, err := s.Iterator(engine.Meta, engine.IterOptions{Lower: []byte{regionPrefix}, Upper: []byte{regionPrefix + 1}})
+	if err != nil {
+		return nil, err
+	}
+	defer it.Close()
+	var ids []uint64
+	for ok := it.First(); ok; ok = it.Next() {
+		if len(it.Key()) != recordKeyBytes {
+			return nil, fmt.Errorf("%w: key %q among the records of regions", ErrCorrupt, it.Key())
+		}
+		ids = append(ids, binary.BigEndian.Uint64(it.Key()[1:]))
+	}
+	return ids, it.Err()
+}
+
+func (rec *Record) encode() []byte {
+	state := stateMember
+	switch {
+	case rec.Tombstone:
+		state = stateTombstone
+	case rec.Merging != nil:
+		state = stateMerging
+	}
+	b := regionbin.AppendNumbers([]byte{recordVersion}, state, rec.Peer.ID, rec.Peer.StoreID)
+	b = regionbin.Append(b, rec.Region, rec.ConfState)
+	if m := rec.Merging; state == stateMerging {
+		b = regionbin.AppendNumbers(b, m.Target, m.TargetEpoch.ConfVer, m.TargetEpoch.Version, m.Prepared.Index, m.Prepared.Term)
+	}
+	return seal(b)
+}
+
+// The first number of a record.
+const (
+	stateMember uint64 = iota
+	stateTombstone
+	stateMerging // the merge follows the region
+)
+
+func decodeRecord(value []byte) (rec Record, err error) {
+	d, err := unseal(value)
+	if err != nil {
+		return Record{}, err
+	}
+	state := d.Number()
+	rec.Tombstone = state == stateTombstone
+	rec.Peer = d.Peer()
+	rec.Region, rec.ConfState = d.Region()
+	if state == stateMerging {
+		rec.Merging = &Merging{Target: d.Number(), TargetEpoch: region.Epoch{ConfVer: d.Number(), Version: d.Number()},
+			Prepared: raftlog.Position{Index: d.Number(), Term: d.Number()}}
+	}
+	return rec, checkComplete(d)
+}
+
+// seal appends the checksum.
+func seal(b []byte) []byte {
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// unseal checks the checksum and the version of a value, and returns a decoder of the rest.
+func unseal(b []byte) (*regionbin.Decoder, error) {
+	if len(b) < 5 {
+		return regionbin.NewDecoder(nil), fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
+	}
+	body, sum := b[:len(b)-4], binary.LittleEndian.Uint32(b[len(b)-4:])
+	if crc32.Checksum(body, castagnoli) != sum {
+		return regionbin.NewDecoder(nil), fmt.Errorf("%w: wrong checksum", ErrCorrupt)
+	}
+	if body[0] != recordVersion {
+		return regionbin.NewDecoder(nil), fmt.Errorf("%w: version %d, not %d", ErrCorrupt, body[0], recordVersion)
+	}
+	return regionbin.NewDecoder(body[1:]), nil
+}
+
+// checkComplete returns ErrCorrupt if bytes were missing or are left over.
+func checkComplete(d *regionbin.Decoder) error {
+	if !d.Complete() {
+		return fmt.Errorf("%w: wrong length", ErrCorrupt)
+	}
+	return nil
+}

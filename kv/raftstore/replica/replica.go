@@ -1,0 +1,183 @@
+// Replica: creating and opening a peer, its ticks and identity. ready.go has its turn.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Errors of a replica.
+var (
+	// ErrCorrupt : the state on disk is damaged or inconsistent. The text says what is wrong.
+	ErrCorrupt = errors.New("replica: corrupt")
+	// ErrCancelled : the request was cancelled and had no effect.
+	ErrCancelled = errors.New("replica: cancelled")
+)
+
+// Replica is one peer of one region. It reads the log and the data store, and returns its writes and messages in a Work. Its
+// methods must be called from one goroutine.
+type Replica struct {
+	cfg   *Config
+	id    uint64 // of the region
+	peer  region.Peer
+	node  *raft.RawNode
+	peers peerCache
+
+	// The applied state. Between Ready and Done it is ahead of the data store. While a snapshot is being installed, region and
+	// conf are the snapshot's, and applied is still the old position.
+	region  region.Region
+	conf    raft.ConfState
+	applied raftlog.Position
+
+	logged   bool   // the log has this region
+	leadTerm uint64 // the term in which this peer led in the last turn; 0 if it did not lead
+	tickedAt time.Duration
+	replayTo uint64 // the commit index when the peer was opened
+
+	proposals proposalQueue
+	queue     applyQueue // empty without Config.AsyncApply
+	reads     pendingReads
+	compact   compaction
+	install   installation
+	removed   *removal // nil unless the peer knows that it was removed
+	silence   silence
+	followers followers
+	idle      idleness
+	split     raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
+	merge     merging
+	contacts  []contact
+	usedIDs   []uint64 // of the present members, and of the former ones that this peer has seen since its start
+
+	followerReads followerReads
+
+	inProgress struct { // what Done reports to raft
+		number  uint64
+		applied uint64
+	}
+	published View // the view that readers have
+	next      View // the view after this turn
+}
+
+// New creates a peer without data, which waits for its first snapshot. If the log has a hard state of the region, from an
+// earlier peer of this store, it is kept: keeping an old vote is safe.
+func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
+	r := &Replica{cfg: cfg, id: regionID, peer: peer, region: region.Region{ID: regionID}}
+	state, logged, err := cfg.Log.State(regionID)
+	if err != nil {
+		return nil, err
+	}
+	r.logged = logged
+	return r, r.start(state)
+}
+
+// Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
+// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt, those of the log.
+func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
+	state, _, err := cfg.Log.State(rec.Region.ID)
+	if err != nil {
+		return nil, err
+	}
+	r := &Replica{cfg: cfg, id: rec.Region.ID, peer: rec.Peer, region: rec.Region, conf: rec.ConfState, applied: applied,
+		logged: true}
+	r.merge.source = rec.Merging
+	return r, r.start(state)
+}
+
+// OpenInstalling opens a peer that has no record yet because its first snapshot was accepted but not installed.
+func OpenInstalling(cfg *Config, regionID uint64, state raftlog.State) (*Replica, error) {
+	header, err := snapshot.DecodeHeader(state.Install.Header)
+	if err != nil {
+		return nil, fmt.Errorf("region %d: recorded snapshot: %w", regionID, err)
+	}
+	r := &Replica{cfg: cfg, id: regionID, peer: header.To, region: region.Region{ID: regionID}, logged: true}
+	return r, r.start(state)
+}
+
+// start creates the raft node from the fields of r and the state of the log.
+func (r *Replica) start(state raftlog.State) error {
+	r.peers.region = &r.region
+	r.compact = compactedTo(state.Truncated)
+	if err := r.resumeInstall(state.Install); err != nil {
+		return err
+	}
+	r.compact.bytes = r.cfg.Log.Bytes(r.id)
+	r.replayTo = state.Hard.Commit
+	if err := r.checkOpened(&state); err != nil {
+		return err
+	}
+	cfg := r.cfg.Raft
+	cfg.ID = r.peer.ID
+	cfg.Storage = &storage{region: r.id, log: r.cfg.Log, conf: r.conf, replica: r}
+	cfg.Rand = r.cfg.Rand
+	cfg.Applied = r.appliedOrInstalling()
+	cfg.AsyncStorage = true
+	cfg.DisableForwarding = false // for follower reads; a follower refuses all other requests before raft sees them
+	node, err := raft.NewRawNode(cfg)
+	if err != nil {
+		return fmt.Errorf("region %d: %w", r.id, err)
+	}
+	r.node = node
+	r.detectRemoval()
+	node.PauseApply(r.installing())
+	return nil
+}
+
+// checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the data store must still
+// apply, and every applied entry was in the log.
+func (r *Replica) checkOpened(state *raftlog.State) error {
+	older := ""
+	switch applied := r.appliedOrInstalling(); {
+	case applied < state.Truncated.Index:
+		older = "data"
+	case applied > state.Last.Index:
+		older = "log"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: region %d: the log has the entries after %d up to %d, the data is applied up to %d: the %s "+
+		"directory is older than the other",
+		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, r.appliedOrInstalling(), older)
+}
+
+// RegionID returns the id of the region.
+func (r *Replica) RegionID() uint64 { return r.id }
+
+// IsOnlyVoter reports whether this peer is the only voter of its region.
+func (r *Replica) IsOnlyVoter() bool {
+	return len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})
+}
+
+// Peer returns this peer's id and store.
+func (r *Replica) Peer() region.Peer { return r.peer }
+
+// Region returns the region as it is applied here. It has no peers until the first snapshot is accepted.
+func (r *Replica) Region() region.Region { return r.region }
+
+// Initialized reports whether the peer knows its region, from its record or a snapshot.
+func (r *Replica) Initialized() bool { return len(r.region.Peers) > 0 }
+
+// Tick advances time by one tick, which was due at the given time.
+func (r *Replica) Tick(at time.Duration) {
+	r.tickedAt = at
+	r.node.Tick()
+	r.tickCompaction()
+	r.tickRemoval()
+	r.tickSilence()
+	r.tickFollowers()
+	r.tickIdleness()
+}
+
+// Unreachable reports that messages to a store were lost.
+func (r *Replica) Unreachable(storeID uint64) {
+	if p, ok := r.region.PeerOn(storeID); ok {
+		r.node.ReportUnreachable(p.ID)
+	}
+}

@@ -1,0 +1,160 @@
+// Sending snapshots. An engine snapshot is kept open from the moment raft asks for it until its stream has ended.
+//
+//	raft: a follower needs an entry that the log no longer has
+//	  ──► Storage.Snapshot: opens an engine snapshot; raft gets position, configuration and the id of the outgoing snapshot
+//	  ──► Ready: MsgSnap with that id ──► Work.Streams
+//	  ──► the driver streams it and reports the end: SnapshotSent ──► raft continues with that follower
+
+package replica
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// OutgoingSnapshots are the engine snapshots that a store keeps open to send them. Their number is bounded, because each keeps
+// old data in the engine.
+type OutgoingSnapshots struct {
+	limit int
+	last  uint64
+	live  []outgoingSnapshot
+}
+
+// outgoingSnapshot is an engine snapshot until its stream has ended.
+type outgoingSnapshot struct {
+	id       uint64
+	regionID uint64
+	to       uint64 // the receiver; 0 until raft sends it
+	source   engine.Snapshot
+	record   Record
+}
+
+// NewOutgoingSnapshots allows a number of snapshots at the same time.
+func NewOutgoingSnapshots(limit int) *OutgoingSnapshots { return &OutgoingSnapshots{limit: limit} }
+
+// add registers an open engine snapshot and returns its id.
+func (t *OutgoingSnapshots) add(regionID uint64, source engine.Snapshot, rec Record) uint64 {
+	t.last++
+	t.live = append(t.live, outgoingSnapshot{id: t.last, regionID: regionID, source: source, record: rec})
+	return t.last
+}
+
+// find returns the snapshot with this id; nil if there is none.
+func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
+	for i := range t.live {
+		if t.live[i].id == number {
+			return &t.live[i]
+		}
+	}
+	return nil
+}
+
+// End removes a snapshot whose stream has ended. It returns its region and receiver; false if the id is unknown.
+func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
+	for i := range t.live {
+		if held := t.live[i]; held.id == number {
+			t.live = append(t.live[:i], t.live[i+1:]...)
+			return held.regionID, held.to, true
+		}
+	}
+	return 0, 0, false
+}
+
+// Release closes the snapshots that no stream has taken over. The store is stopping.
+func (t *OutgoingSnapshots) Release() {
+	for i := range t.live {
+		if t.live[i].to == raft.None {
+			t.live[i].source.Close()
+		}
+	}
+	t.live = nil
+}
+
+// makeSnapshot implements raft's Storage.Snapshot. It reads Index, Term and ConfState from a new engine snapshot of the data
+// store (readState); the replica's own fields may be ahead of that snapshot. The engine snapshot stays open in cfg.Outgoing,
+// together with the region's record (OutgoingSnapshots.add). Data is its id there (8 bytes, big endian). No client data is read here.
+//
+// Errors: raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no complete
+// data, because it waits for its first snapshot, installs one, or was removed; ErrCorrupt and those of the data store. No engine
+// snapshot stays open after an error.
+func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
+	tickets := r.cfg.Outgoing
+	if len(tickets.live) >= tickets.limit || r.installing() || !r.Initialized() || r.removed != nil {
+		return raft.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+	}
+	source, err := r.cfg.Data.Snapshot()
+	if err != nil {
+		return raft.Snapshot{}, err
+	}
+	applied, rec, err := readState(source, r.id)
+	if err != nil {
+		source.Close()
+		return raft.Snapshot{}, err
+	}
+	id := tickets.add(r.id, source, rec)
+	return raft.Snapshot{
+		Data:     binary.BigEndian.AppendUint64(nil, id),
+		Metadata: raft.SnapshotMetadata{Index: applied.Index, Term: applied.Term, ConfState: rec.ConfState},
+	}, nil
+}
+
+// readState reads the applied position and the record of a region, both of which must exist. While the region is being merged into
+// another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a snapshot can't carry the merge state.
+func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
+	applied, ok, err := ReadApplied(s, id)
+	if err != nil {
+		return applied, Record{}, err
+	}
+	rec, found, err := ReadRecord(s, id)
+	if err == nil && !(ok && found) {
+		err = fmt.Errorf("%w: region %d has no record in the data store", ErrCorrupt, id)
+	}
+	if err == nil && rec.Merging != nil {
+		err = raft.ErrSnapshotTemporarilyUnavailable
+	}
+	return applied, rec, err
+}
+
+// stream adds the outgoing snapshot that raft's MsgSnap names to Work.Streams; its id is in Snapshot.Data (8 bytes, big endian).
+// The header has everything that a message would have: cluster, sender, receiver, term, position and configuration, and the
+// region as recorded in the engine snapshot. From then on the driver closes the engine snapshot, and the outgoing snapshot knows
+// its receiver (to), which SnapshotSent will be told.
+//
+// The parameter to is the zero Peer if the receiver's store is unknown. Then nothing is streamed: the engine snapshot is closed,
+// its entry removed (OutgoingSnapshots.End), and the failure reported to raft (ReportSnapshot). A message with an unknown id is
+// dropped.
+func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
+	t := r.cfg.Outgoing.find(binary.BigEndian.Uint64(m.Snapshot.Data))
+	if t == nil {
+		return
+	}
+	t.to = m.To
+	if to.ID == raft.None {
+		t.source.Close()
+		r.cfg.Outgoing.End(t.id)
+		r.node.ReportSnapshot(m.To, raft.SnapshotFailure)
+		return
+	}
+	meta := m.Snapshot.Metadata
+	w.Streams = append(w.Streams, Stream{ID: t.id, Source: t.source, Header: snapshot.Header{
+		ClusterID: r.cfg.ClusterID, RegionID: r.id, From: r.peer, To: to, Region: t.record.Region,
+		Position: raftlog.Position{Index: meta.Index, Term: meta.Term}, ConfState: meta.ConfState, Term: m.Term,
+	}})
+}
+
+// SnapshotSent reports the end of a stream to a peer; ok if the whole snapshot has arrived. Raft sends nothing else to that
+// peer until it is told (ReportSnapshot): raft.SnapshotFinish if ok, otherwise raft.SnapshotFailure, after which it sends
+// another snapshot. The receiver itself reports when the snapshot is installed.
+func (r *Replica) SnapshotSent(to uint64, ok bool) {
+	status := raft.SnapshotFinish
+	if !ok {
+		status = raft.SnapshotFailure
+	}
+	r.node.ReportSnapshot(to, status)
+}

@@ -1,0 +1,203 @@
+// Region splits. One log entry divides a region at one or more keys, and every replica applies it at the same index:
+//
+//	before                     [ region 1                              )
+//	Split at g: 2, at p: 3     [ region 1   )[ region 2   )[ region 3  )
+//
+// No data is copied. Region 1 keeps its Raft group. Each new region gets a group of its own, with a peer on the same stores, and
+// its log starts after InitialPosition. Package store writes these logs and runs the peers.
+
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// ErrBadSplit : the region can't be split like this. The text says why.
+var ErrBadSplit = errors.New("bad split")
+
+// maxNewRegions bounds the regions that one split creates. Their records must fit into one batch.
+const maxNewRegions = 256
+
+// InitialPosition is where the log of a bootstrapped or split-off region starts. It is not 0, so that a peer without
+// data can't apply the log from its beginning: it needs a snapshot, which tells it the region.
+var InitialPosition = raftlog.Position{Index: 5, Term: 5}
+
+// NewRegion is a region that a split creates on this store.
+type NewRegion struct {
+	From     uint64 // the region that was split
+	Record   Record // of the new region's peer on this store
+	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
+}
+
+// Split proposes to split the region, at its present epoch. The caller has checked that this peer leads (CheckLeader). If Split returns
+// nil, the request with this id is answered when the split is applied here. An error is the answer, and nothing was proposed: ErrBadSplit
+// if the split is impossible (checkSplit) or too large to encode, and those of propose.
+//
+// Other stores may apply the split earlier than this one, and elect leaders of the new regions. So readers have no lease from the
+// proposal until the split is applied here: r.split is the position of its entry (splitPending).
+func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
+	if err := checkSplit(&r.region, regions); err != nil {
+		return err
+	}
+	data, err := command.Encode(command.Split{Epoch: r.region.Epoch, Regions: regions})
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrBadSplit, err)
+	}
+	if err := r.propose(id, r.node.Propose(data)); err != nil {
+		return err
+	}
+	r.split = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
+	return nil
+}
+
+// splitPending reports whether this peer leads and has proposed a split or merge of its region in its term that is not applied yet.
+func (r *Replica) splitPending() bool {
+	return r.node.IsLeader() && r.split.Term == r.node.Term() && r.split.Index > r.applied.Index
+}
+
+// checkSplit returns ErrBadSplit unless the region can be split like this:
+//
+//   - there are 1 to maxNewRegions new regions;
+//   - each starts at a key inside the region, after the start of the one before it. The first one starts after the region's start;
+//   - no key is longer than engine.MaxKeySize;
+//   - each has as many peers as the region;
+//   - no id is 0. Region ids are distinct, and so are peer ids. The region that is split and its peers count, too.
+//
+// The result depends on the region and the split only. A split is checked when it is proposed and again when it is applied.
+func checkSplit(reg *region.Region, regions []command.NewRegion) error {
+	if len(regions) == 0 || len(regions) > maxNewRegions {
+		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
+	}
+	previous := reg.Range.Start
+	regionIDs, peerIDs := map[uint64]bool{0: true, reg.ID: true}, map[uint64]bool{0: true}
+	for _, p := range reg.Peers {
+		peerIDs[p.ID] = true
+	}
+	for i := range regions {
+		n := &regions[i]
+		switch {
+		case !reg.Range.Contains(n.Start):
+			return fmt.Errorf("%w: key %q is not in the region %v", ErrBadSplit, n.Start, reg.Range)
+		case bytes.Compare(n.Start, previous) <= 0:
+			return fmt.Errorf("%w: key %q is not after %q", ErrBadSplit, n.Start, previous)
+		case len(n.Start) > engine.MaxKeySize:
+			return fmt.Errorf("%w: a key of %d bytes, the limit is %d", ErrBadSplit, len(n.Start), engine.MaxKeySize)
+		case regionIDs[n.ID]:
+			return fmt.Errorf("%w: region id %d is 0 or used already", ErrBadSplit, n.ID)
+		case len(n.PeerIDs) != len(reg.Peers):
+			return fmt.Errorf("%w: %d peers for region %d, but region %d has %d", ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID,
+				len(reg.Peers))
+		}
+		previous, regionIDs[n.ID] = n.Start, true
+		for _, id := range n.PeerIDs {
+			if peerIDs[id] {
+				return fmt.Errorf("%w: peer id %d of region %d is 0 or used already", ErrBadSplit, id, n.ID)
+			}
+			peerIDs[id] = true
+		}
+	}
+	return nil
+}
+
+// SplitRegion returns the regions after a split that passes checkSplit: first what remains of the region, then the new ones, in the order
+// of their keys. Each key of the old range is in exactly one of them.
+//
+//   - All have the same epoch: Version grows by the number of new regions, and ConfVer stays.
+//   - A new region has a peer on each store of the old one, in the same order.
+//   - The old region keeps everything else. Copies of it share its list of peers, so that must not be changed.
+func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
+	all := make([]region.Region, 0, 1+len(regions))
+	remaining := old
+	remaining.Epoch.Version += uint64(len(regions))
+	all = append(all, remaining)
+	for i := range regions {
+		created := region.Region{ID: regions[i].ID, Epoch: remaining.Epoch}
+		created.Range = region.Range{Start: regions[i].Start, End: old.Range.End}
+		for n, p := range old.Peers {
+			created.Peers = append(created.Peers, region.Peer{ID: regions[i].PeerIDs[n], StoreID: p.StoreID})
+		}
+		all[i].Range.End = created.Range.Start
+		all = append(all, created)
+	}
+	return all
+}
+
+// applySplit applies a split, at the same index on every replica. If the region's epoch has changed since the proposal
+// (EpochNotMatchError), or the split is impossible (the error of checkSplit), nothing changes, on any replica. The error is the answer
+// for the proposer. Otherwise the region is split (SplitRegion), and afterwards
+//
+//   - a.region is what remains of the region, and the next entry applies to that;
+//   - a single batch (batchFor, with room for all records) has the record of this store's peer of each region, and InitialPosition as
+//     the applied position of each new one. It also gets the applied position of this entry (finishBatch), so a crash leaves all of the
+//     split or nothing. No data is copied or moved;
+//   - each new peer has the role of its counterpart in the old region (renameMembers);
+//   - Work.Created has the new regions, which this store is to lead if it leads the old one;
+//   - pending reads have failed with EpochNotMatchError, because the client may want a key of a new region;
+//   - the next messages tell the followers that the split is committed (BroadcastCommit), because the new regions need a quorum to elect
+//     a leader.
+//
+// Each EpochNotMatchError names a.region. Package store adds the regions that follow.
+//
+// If this peer was removed from the region, it has no counterpart in the new ones. Their data is deleted here (deleteRange), and they are
+// not in Work.Created.
+func (a *applier) applySplit(c *command.Split) error {
+	if c.Epoch != a.region.Epoch {
+		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
+	}
+	if err := checkSplit(&a.region, c.Regions); err != nil {
+		return err
+	}
+	all := SplitRegion(a.region, c.Regions)
+	var records engine.Batch
+	PutRecord(&records, &Record{Peer: a.peer, Region: all[0], ConfState: a.conf})
+	own := slices.Index(a.region.Peers, a.peer)
+	for _, created := range all[1:] {
+		if own < 0 {
+			deleteRange(&records, created.Range)
+			continue
+		}
+		peer := created.Peers[own]
+		rec := Record{Peer: peer, Region: created, ConfState: renameMembers(a.conf, a.region.Peers, created.Peers)}
+		PutRecord(&records, &rec)
+		PutApplied(&records, created.ID, InitialPosition)
+		a.w.Created = append(a.w.Created, NewRegion{From: a.id, Record: rec, Campaign: a.node.IsLeader()})
+	}
+	a.batchFor(records.Size()).Append(&records)
+	a.region = all[0]
+	a.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
+	a.node.BroadcastCommit()
+	return nil
+}
+
+// renameMembers returns conf with the id of each peer from[i] replaced by the id of to[i].
+func renameMembers(conf raft.ConfState, from, to []region.Peer) raft.ConfState {
+	rename := func(ids []uint64) (renamed []uint64) {
+		for i, p := range from {
+			if slices.Contains(ids, p.ID) {
+				renamed = append(renamed, to[i].ID)
+			}
+		}
+		slices.Sort(renamed)
+		return renamed
+	}
+	return raft.ConfState{Voters: rename(conf.Voters), VotersOutgoing: rename(conf.VotersOutgoing), Learners: rename(conf.Learners),
+		LearnersNext: rename(conf.LearnersNext), AutoLeave: conf.AutoLeave}
+}
+
+// HardState returns the term and vote of this peer, which may not be durable yet.
+func (r *Replica) HardState() raft.HardState { return r.node.HardState() }
+
+// Replaying reports whether this peer has to apply entries that were committed when it was opened. It needs no other peer for that.
+func (r *Replica) Replaying() bool { return r.applied.Index < r.replayTo }
+
+// Campaign starts an election at once, if this peer may vote.
+func (r *Replica) Campaign() { _ = r.node.Campaign() }

@@ -1,0 +1,119 @@
+// Messages from other peers, and which of them are refused.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Step processes a message from another peer of the region, addressed to this store. A RefusedError means that the message had
+// no effect. After any other error, which is the log's, the store must stop.
+func (r *Replica) Step(m *Message) error {
+	if err := r.checkMessage(m); err != nil {
+		return err
+	}
+	r.peers.insert(m.From)
+	if err := r.convertStepError(r.node.Step(m.Raft)); err != nil {
+		return err
+	}
+	r.heard(m)
+	return nil
+}
+
+// checkMessage returns a RefusedError for, in this order,
+//
+//   - a message addressed to another peer (StalePeer);
+//   - a message whose region, sender or receiver differs from its raft message (BadMessage);
+//   - a message from a member that doesn't come from that member's store (comesFromItsStore; BadMessage);
+//   - a type that peers don't send to each other (isPeerMessage; BadMessage);
+//   - a sender that is not a member and whose epoch is older than ours: it was removed (StaleEpoch);
+//   - an append that starts at the beginning of the log, to a peer without data: it can't apply the entries (Uninitialized);
+//   - an entry that no replica could apply (checkEntries).
+func (r *Replica) checkMessage(m *Message) error {
+	switch {
+	case m.To.ID != r.peer.ID:
+		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", m.To, r.peer))
+	case m.Raft.From != m.From.ID || m.Raft.To != m.To.ID || m.RegionID != r.id:
+		return refuse(BadMessage, errors.New("region, sender or receiver differ from the raft message"))
+	case !r.comesFromItsStore(m.From):
+		return refuse(BadMessage, fmt.Errorf("peer %d is not on store %d", m.From.ID, m.From.StoreID))
+	case !isPeerMessage(m.Raft.Type):
+		return refuse(BadMessage, fmt.Errorf("%v is not a message between peers", m.Raft.Type))
+	case m.Epoch.ConfVer < r.region.Epoch.ConfVer && !slices.Contains(r.region.Peers, m.From):
+		return refuse(StaleEpoch, fmt.Errorf("peer %v is no member since epoch %v", m.From, r.region.Epoch))
+	case m.Raft.Type != raft.MsgApp:
+		return nil
+	case !r.Initialized() && m.Raft.Index == 0:
+		return refuse(Uninitialized, nil)
+	}
+	return checkEntries(m.Raft.Entries)
+}
+
+// comesFromItsStore reports whether a message from a member comes from the member's store. A peer never moves, so any other
+// store must not vote or acknowledge in its name. Senders that are not members pass.
+func (r *Replica) comesFromItsStore(from region.Peer) bool {
+	for _, p := range r.region.Peers {
+		if p.ID == from.ID {
+			return p == from
+		}
+	}
+	return true
+}
+
+// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent as streams, and only reads are
+// forwarded to the leader: for other requests the client gets a NotLeaderError.
+func isPeerMessage(t raft.MessageType) bool {
+	switch t {
+	case raft.MsgSnap, raft.MsgProp, raft.MsgTransferLeader:
+		return false
+	}
+	return true
+}
+
+// checkEntries checks the commands of an append, so that this peer acknowledges no entry that it can't apply.
+func checkEntries(entries []raft.Entry) error {
+	for i := range entries {
+		e := &entries[i]
+		if err := checkEntry(e); err != nil {
+			return refuse(entryReason(err), fmt.Errorf("entry %d: %w", e.Index, err))
+		}
+	}
+	return nil
+}
+
+func checkEntry(e *raft.Entry) error {
+	switch {
+	case e.Type == raft.EntryConfChange:
+		_, _, err := decodeConfChange(e.Data)
+		return err
+	case len(e.Data) == 0:
+		return nil // opens a term
+	}
+	return command.Check(e.Data)
+}
+
+func entryReason(err error) Reason {
+	if errors.Is(err, command.ErrNewer) {
+		return NewerEntry
+	}
+	return BadEntry
+}
+
+// convertStepError turns the errors by which raft refuses a message into RefusedErrors, and adds the region's id to errors of the log.
+func (r *Replica) convertStepError(err error) error {
+	switch {
+	case err == nil, errors.Is(err, raft.ErrNoLeader), errors.Is(err, raft.ErrBadTransfer):
+		return nil // a request to the leader may arrive late
+	case errors.Is(err, raft.ErrUnknownPeer):
+		return refuse(UnknownSender, err)
+	case errors.Is(err, raft.ErrBadMessage), errors.Is(err, raft.ErrNotForUs), errors.Is(err, raft.ErrBadConfChange):
+		return refuse(BadMessage, err)
+	}
+	return fmt.Errorf("region %d: %w", r.id, err)
+}

@@ -1,0 +1,64 @@
+// raft.Storage on top of the store's raft log.
+
+package replica
+
+import (
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/raft"
+)
+
+// storage implements raft.Storage for one region. It keeps only the configuration with which the peer was opened; the log has
+// the rest, and the replica makes the snapshots.
+//
+// A region that the log does not know has an empty log that starts at index 1.
+type storage struct {
+	region  uint64
+	log     raftlog.Log
+	conf    raft.ConfState
+	replica *Replica // makes the snapshots
+}
+
+// InitialState returns the hard state in the log, which is empty if the log does not know the region, and the configuration
+// with which the peer was opened.
+func (s *storage) InitialState() (raft.HardState, raft.ConfState, error) {
+	state, _, err := s.log.State(s.region)
+	return state.Hard, s.conf, err
+}
+
+// Entries returns the entries in [lo, hi): at least one, and as many as fit into maxBytes.
+func (s *storage) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
+	return s.log.Entries(s.region, lo, hi, maxBytes)
+}
+
+// Term returns the term of an entry, or of the entry before the first one.
+func (s *storage) Term(index uint64) (uint64, error) {
+	state, _, err := s.log.State(s.region)
+	switch {
+	case err != nil:
+		return 0, err
+	case index == state.Truncated.Index:
+		return state.Truncated.Term, nil
+	case index == state.Last.Index:
+		return state.Last.Term, nil
+	case index < state.Truncated.Index:
+		return 0, raft.ErrCompacted
+	case index > state.Last.Index:
+		return 0, raft.ErrUnavailable
+	}
+	return s.log.Term(s.region, index)
+}
+
+// FirstIndex returns the index of the first entry in the log.
+func (s *storage) FirstIndex() (uint64, error) {
+	state, _, err := s.log.State(s.region)
+	return state.Truncated.Index + 1, err
+}
+
+// LastIndex returns the index of the last entry; if there is none, FirstIndex-1.
+func (s *storage) LastIndex() (uint64, error) {
+	state, _, err := s.log.State(s.region)
+	return state.Last.Index, err
+}
+
+// Snapshot returns a snapshot to send, or an error if there is none now.
+func (s *storage) Snapshot() (raft.Snapshot, error) { return s.replica.makeSnapshot() }

@@ -1,0 +1,187 @@
+// Work: what a turn of the store must do for its replicas, by kind.
+
+package replica
+
+import (
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Work is what one turn does for all replicas of a store. The fields must be carried out in their order. A crash may happen
+// between any two of them, and within each list.
+//
+// Log, Data, Immediate, Deferred and Views are reused by the next turn and must not be kept. The other slices belong to the receiver.
+type Work struct {
+	// Revoked are views of peers that gave up a lease, or are about to delete keys (clearReplaced). They are published before anything
+	// is sent, because a message may let another peer lead before the lease would have ended (leadership transfer).
+	Revoked []View
+
+	// Immediate are messages that promise nothing about this store's disk.
+	Immediate []Message
+
+	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so, that is, if any part of it is
+	// a promise. If it is empty, nothing is written.
+	Log        raftlog.Batch
+	Durability engine.Durability
+
+	// Deferred are promises: votes and acknowledgements. They are sent once Log is written with its Durability.
+	Deferred []Message
+
+	// Data are the batches for the data store, written in this order and not synced. Each holds the applied position of every
+	// region that it changes.
+	Data dataBatches
+
+	// Checksums are the consistency checks that were applied. Package store starts each one between two batches of Data.
+	Checksums []Checksum
+
+	// Created are the regions that splits create on this store. Their records are in Data. Package store adds their logs to Log, and
+	// runs their peers after this turn.
+	Created []NewRegion
+
+	// Answers are answers to requests. They come after Data, because they depend on it.
+	Answers []Answer
+
+	// Views are the new states of the peers.
+	Views []View
+
+	// The rest runs in the background.
+	Streams  []Stream
+	Installs []Install
+	Discards []string // files of received snapshots that are no longer needed
+}
+
+// Answer is the answer to a request. Each request gets one.
+type Answer struct {
+	ID   uint64
+	Read bool // the request is a read
+	Err  error
+	// Term is the term in which this peer led when the write was applied or the read confirmed; 0 with an error. A client that
+	// writes depending on what it has read can require the same term (Write.Term).
+	Term uint64
+	// RegionID is the region that has served a successful read. Package store sets it.
+	RegionID uint64
+}
+
+// View is the state of a peer for readers and reporters that don't go through the loop. It is a value; its slices are immutable.
+//
+// A reader may serve a read without asking the peer if it follows these steps:
+//
+//  1. the request fits Region and Peer, and LeaseUntil is after the store's clock;
+//  2. take an engine snapshot;
+//  3. the newest View still has the same Installs and epoch. Otherwise the snapshot may mix old and new data, or lack keys that
+//     a split has given to another region.
+//
+// The lease may end after step 1: the engine snapshot still holds every write that was acknowledged before the read began.
+type View struct {
+	Region region.Region
+	Peer   region.Peer
+	Leader region.Peer // zero if unknown
+	Term   uint64
+
+	// Learners are the ids of the region's peers without a vote.
+	Learners []uint64
+	// Down has the ids of the peers that don't respond to this leader. Pending has the ids of the peers that need a snapshot.
+	Down, Pending []uint64
+	// Joint is the configuration while it is joint, and otherwise nil. See Role.
+	Joint *raft.ConfState
+
+	// LeaseUntil is the time, on the clock of store.Store.Handle, until which no other peer can lead; 0 if there is no lease.
+	LeaseUntil time.Duration
+
+	Applied   raftlog.Position // of the data store
+	Truncated raftlog.Position // the entry before the first one in the log
+	Last      uint64           // the index of the last entry in the log
+	Installs  uint64           // installations of snapshots started since the peer was opened
+
+	// Installing : a snapshot is replacing the data. The peer serves nothing.
+	Installing bool
+	// Silent : the peer has been without a leader for a long time. It may have been removed: ask the scheduler, and report the
+	// region's newest state (event CurrentRegion of package store).
+	Silent bool
+	// Removed : the peer was removed from the region. This is its last view.
+	Removed bool
+}
+
+// Leads reports whether the peer led when the view was made.
+func (v *View) Leads() bool { return v.Leader != region.Peer{} && v.Leader == v.Peer }
+
+// Stream requests to send a snapshot: read Source through a snapshot.Source, send it to the store of Header.To, close Source, and
+// report the result to SnapshotSent, also after a failure.
+type Stream struct {
+	ID     uint64
+	Header snapshot.Header
+	Source engine.Snapshot
+}
+
+// Install requests to install a received snapshot: a snapshot.Installer turns the file and Records into batches for the data
+// store. The last one must be durable before Installed is called.
+type Install struct {
+	RegionID uint64
+	File     string
+	Header   snapshot.Header
+	Records  *engine.Batch // the peer's records, for the last batch
+}
+
+// dataBatches is a list of batches, none larger than engines accept.
+type dataBatches struct {
+	batches []*engine.Batch
+	used    int
+	ended   int // this many batches get no more operations
+}
+
+// recordReserveBytes is kept free in each batch for records: a position, and a region with two keys and its peers.
+const recordReserveBytes = 64 << 10
+
+// batchFor returns the current batch, or a new one if size more bytes and the records might not fit.
+func (d *dataBatches) batchFor(size int) *engine.Batch {
+	if d.used == d.ended || d.batches[d.used-1].Size()+size+recordReserveBytes > engine.MaxBatchSize {
+		if d.used == len(d.batches) {
+			d.batches = append(d.batches, new(engine.Batch))
+		}
+		d.used++
+	}
+	return d.batches[d.used-1]
+}
+
+// endBatch makes later operations go to a new batch.
+func (d *dataBatches) endBatch() { d.ended = d.used }
+
+// Batches returns the batches of this turn.
+func (d *dataBatches) Batches() []*engine.Batch { return d.batches[:d.used] }
+
+func (d *dataBatches) reset() {
+	for _, b := range d.batches[:d.used] {
+		b.Reset()
+	}
+	d.used, d.ended = 0, 0
+}
+
+func (w *Work) answer(id uint64, err error, term uint64) {
+	if err != nil {
+		term = 0
+	}
+	w.Answers = append(w.Answers, Answer{ID: id, Err: err, Term: term})
+}
+
+func (w *Work) answerRead(id uint64, err error, term uint64) {
+	w.Answers = append(w.Answers, Answer{ID: id, Read: true, Err: err, Term: term})
+}
+
+// Reset empties the work for the next turn. The fields that grow with the number of busy regions keep their memory.
+func (w *Work) Reset() {
+	log, data := w.Log, w.Data
+	log.Reset()
+	data.reset()
+	*w = Work{Log: log, Data: data, Immediate: emptied(w.Immediate), Deferred: emptied(w.Deferred), Views: emptied(w.Views)}
+}
+
+// emptied zeroes the elements of list, so that it keeps no references, and returns it with length 0 for reuse.
+func emptied[E any](list []E) []E {
+	clear(list)
+	return list[:0]
+}

@@ -1,0 +1,121 @@
+// Header: which state a snapshot contains, and its destination.
+//
+//	version (1 byte)
+//	cluster, region, from (id, store), to (id, store)    uvarints
+//	the region and its configuration                     see package regionbin
+//	index, term; term of the message                     uvarints
+//	CRC-32C (4 bytes)
+//
+// The checksum is little endian and covers everything before it. Each integer has exactly one valid encoding, so equal
+// headers have equal bytes.
+
+package snapshot
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionbin"
+	"tinykv/raft"
+)
+
+// Header describes a snapshot and its destination. It is the first chunk of a stream, and the only part of a snapshot
+// that raft and its log store. Copies share slices: treat them as immutable.
+type Header struct {
+	ClusterID uint64
+	RegionID  uint64
+	From, To  region.Peer
+	Region    region.Region    // at Position
+	Position  raftlog.Position // the last entry that the snapshot includes
+	ConfState raft.ConfState   // at Position
+	Term      uint64           // From's term as leader when it sent the snapshot
+}
+
+// maxHeaderBytes has room for two keys of maximum size and thousands of peers.
+const maxHeaderBytes = 128 << 10
+
+const (
+	headerVersion = 2
+	sumBytes      = 4
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// EncodeHeader returns the encoding of a Header in new memory. Error: ErrTooLarge.
+func EncodeHeader(h Header) ([]byte, error) {
+	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID, h.To.ID, h.To.StoreID)
+	b = regionbin.Append(b, h.Region, h.ConfState)
+	b = regionbin.AppendNumbers(b, h.Position.Index, h.Position.Term, h.Term)
+	if len(b)+sumBytes > maxHeaderBytes {
+		return nil, fmt.Errorf("%w: a header of %d bytes, the limit is %d", ErrTooLarge, len(b)+sumBytes, maxHeaderBytes)
+	}
+	return appendChecksum(b), nil
+}
+
+// DecodeHeader decodes a Header. The result shares no memory with b; empty keys and lists are nil. Errors: ErrCorrupt,
+// ErrVersion, ErrTooLarge.
+func DecodeHeader(b []byte) (Header, error) {
+	h, err := decodeHeader(b)
+	if err != nil {
+		return Header{}, fmt.Errorf("decode a snapshot header: %w", err)
+	}
+	return h, nil
+}
+
+func decodeHeader(b []byte) (h Header, err error) {
+	if len(b) > maxHeaderBytes {
+		return h, fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(b), maxHeaderBytes)
+	}
+	if b, err = verifyChecksum(b); err != nil {
+		return h, err
+	}
+	if len(b) < 1 {
+		return h, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
+	}
+	if b[0] > headerVersion {
+		return h, fmt.Errorf("%w: %d, the newest known is %d", ErrVersion, b[0], headerVersion)
+	}
+	if b[0] != headerVersion {
+		return h, fmt.Errorf("%w: version %d", ErrCorrupt, b[0])
+	}
+	d := regionbin.NewDecoder(b[1:])
+	h.ClusterID, h.RegionID = d.Number(), d.Number()
+	h.From, h.To = d.Peer(), d.Peer()
+	h.Region, h.ConfState = d.Region()
+	h.Position = raftlog.Position{Index: d.Number(), Term: d.Number()}
+	h.Term = d.Number()
+	if !d.Complete() {
+		return h, fmt.Errorf("%w: it can't be decoded", ErrCorrupt)
+	}
+	return h, nil
+}
+
+// check returns an error if the fields of the header contradict each other.
+func (h *Header) check() error {
+	switch {
+	case h.Region.ID != h.RegionID:
+		return fmt.Errorf("%w: the header names region %d and region %d", ErrCorrupt, h.Region.ID, h.RegionID)
+	case h.Region.Range.IsEmpty():
+		return fmt.Errorf("%w: region %d has the empty range %v", ErrCorrupt, h.RegionID, h.Region.Range)
+	}
+	return nil
+}
+
+func appendChecksum(b []byte) []byte {
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// verifyChecksum returns b without the checksum in its last four bytes. Error: ErrCorrupt.
+func verifyChecksum(b []byte) ([]byte, error) {
+	if len(b) < sumBytes {
+		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
+	}
+	body, sum := b[:len(b)-sumBytes], binary.LittleEndian.Uint32(b[len(b)-sumBytes:])
+	if crc32.Checksum(body, castagnoli) != sum {
+		return nil, fmt.Errorf("%w: the checksum does not match", ErrCorrupt)
+	}
+	return body, nil
+}

@@ -1,0 +1,94 @@
+// The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package replica has the rules.
+//
+//	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer answers its clients
+//
+// One job runs at a time. Entries that are committed meanwhile share the next job, so batches grow with the load.
+//
+// Nothing may delete or replace data that the job may still write. So a peer is not destroyed during its task (Replica.Applying), and
+// received snapshots wait for the end of the job (delaySnapshot).
+
+package store
+
+import (
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+)
+
+// asyncApply is the state of the jobs.
+type asyncApply struct {
+	job       replica.ApplyJob   // belongs to the driver while it runs
+	running   []*peer            // have a task in the running job; empty if none runs
+	waiting   []*peer            // had entries for a task after their last turn; they are applyWanted
+	snapshots []SnapshotReceived // came during the running job, oldest first
+}
+
+// requestApply makes a peer wait for the next job if it has entries for a task.
+func (s *Store) requestApply(p *peer) {
+	if !p.applyWanted && p.CanStartApply() {
+		p.applyWanted = true
+		s.applying.waiting = append(s.applying.waiting, p)
+	}
+}
+
+// takeWaiting returns the waiting peers that the store still has. No peer is waiting afterwards.
+func (s *Store) takeWaiting() []*peer {
+	waiting := s.applying.waiting
+	s.applying.waiting = nil
+	for _, p := range waiting {
+		p.applyWanted = false
+	}
+	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.byRegion[p.RegionID()] != p })
+}
+
+// startApply adds an Apply to the effects of a turn, unless a job is running or no peer has a task. The job (applying.job) has one
+// task (Replica.StartApply) of each waiting peer (takeWaiting), and these peers are applying.running. A peer whose StartApply
+// returns nil is left out: a snapshot has replaced its entries.
+//
+// The job's entries follow those that the loop has applied. So if the list has a WriteData, Apply comes last. Otherwise it comes
+// first, and the job runs while the loop syncs the log.
+func (s *Store) startApply(list []Effect) []Effect {
+	q := &s.applying
+	if len(q.running) > 0 {
+		return list
+	}
+	for _, p := range s.takeWaiting() {
+		if task := p.StartApply(); task != nil {
+			q.job.Tasks = append(q.job.Tasks, task)
+			q.running = append(q.running, p)
+		}
+	}
+	switch {
+	case len(q.running) == 0:
+		return list
+	case slices.ContainsFunc(list, is[WriteData]):
+		return append(list, Apply{&q.job})
+	}
+	return slices.Insert(list, 0, Effect(Apply{&q.job}))
+}
+
+// applied handles the end of the job. Each of its tasks has ended (ApplyTask.End), and their peers are queued (enqueue). No job is
+// running afterwards, and applying.job has no tasks. The delayed snapshots are received now, once and in order (receiveSnapshot).
+func (s *Store) applied() {
+	q := &s.applying
+	for i, p := range q.running {
+		q.job.Tasks[i].End()
+		s.enqueue(p)
+	}
+	q.running, q.job.Tasks = nil, nil
+	for i := range q.snapshots {
+		s.receiveSnapshot(&q.snapshots[i])
+	}
+	q.snapshots = nil
+}
+
+// delaySnapshot keeps a received snapshot in applying.snapshots if a job is running, and reports whether it did. It doesn't
+// matter which regions the job has: a snapshot also deletes the regions that were merged into the snapshot's region.
+func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
+	q := &s.applying
+	if len(q.running) == 0 {
+		return false
+	}
+	q.snapshots = append(q.snapshots, *e)
+	return true
+}

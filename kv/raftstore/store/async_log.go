@@ -1,0 +1,109 @@
+// Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and another thread syncs it.
+//
+//	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the next turn sends the promises
+//
+// One sync runs at a time, and covers only what was written before it started. Raft applies no entry before it is durable here, so
+// the data store is never ahead of the durable log. The log may still sync in the loop for its own reasons, such as a full segment.
+
+package store
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+)
+
+// logSync is the state of the log's syncs in the background.
+type logSync struct {
+	covered  *afterSync        // waits for the running sync; nil if none runs
+	next     *afterSync        // waits for the next one; nil if none is needed
+	started  time.Duration     // nextTick when the running sync started
+	released []replica.Message // promises that are durable, for the next turn
+}
+
+// afterSync is what waits for one sync.
+type afterSync struct {
+	promises []replica.Message
+	readies  []peerReady
+}
+
+// peerReady names a Ready of a peer.
+type peerReady struct {
+	peer   *peer
+	number uint64
+}
+
+// delayPromises moves a turn's sync to the background, and holds back everything that depends on it. If a turn needs no sync of
+// its own, its promises wait for the pending sync of earlier turns, because they may acknowledge the entries of those turns again.
+func (s *Store) delayPromises(w *replica.Work) {
+	if !s.cfg.AsyncLogWrites {
+		return
+	}
+	q := &s.logSync
+	if w.Durability == engine.Synced {
+		if s.mustSyncInLoop(w) {
+			return
+		}
+		w.Durability = engine.Buffered
+		if q.next == nil {
+			q.next = new(afterSync)
+		}
+	}
+	after := cmp.Or(q.next, q.covered)
+	if after == nil {
+		return
+	}
+	after.promises, w.Deferred = append(after.promises, w.Deferred...), nil
+	for _, p := range s.turn.processed {
+		if number := p.DelayPersisted(); number > 0 {
+			after.readies = append(after.readies, peerReady{p, number})
+		}
+	}
+}
+
+// mustSyncInLoop reports whether a turn must wait for its sync. That is rare:
+//
+//   - Effects other than promises depend on the sync: the records of new regions, the installation of a snapshot, or a view with a
+//     new term.
+//   - The running sync has taken an election timeout. If the disk hangs, the loop must hang, too. Otherwise the store's leaders
+//     would keep sending heartbeats, and never answer a write.
+func (s *Store) mustSyncInLoop(w *replica.Work) bool {
+	timeout := time.Duration(s.cfg.Raft.ElectionTicks) * s.cfg.TickInterval
+	return len(w.Created) > 0 || len(w.Installs) > 0 || slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) ||
+		s.logSync.covered != nil && s.nextTick-s.logSync.started >= timeout
+}
+
+// startLogSync adds a SyncLog to the effects of a turn if one is needed and none is running. It follows the turn's WriteLog, or comes
+// first if there is none.
+func (s *Store) startLogSync(list []Effect) []Effect {
+	q := &s.logSync
+	if q.covered != nil || q.next == nil {
+		return list
+	}
+	q.covered, q.next, q.started = q.next, nil, s.nextTick
+	s.stats.LogSyncs++
+	return slices.Insert(list, 1+slices.IndexFunc(list, is[WriteLog]), Effect(SyncLog{}))
+}
+
+// logSynced handles the end of the running sync.
+func (s *Store) logSynced() {
+	q := &s.logSync
+	for _, rd := range q.covered.readies {
+		rd.peer.Persisted(rd.number)
+		s.enqueueReady(rd.peer)
+	}
+	q.released, q.covered = q.covered.promises, nil
+}
+
+// releasePromises adds the promises that have become durable to a turn, except those of destroyed peers: their logs may be gone.
+func (s *Store) releasePromises(w *replica.Work) {
+	for _, m := range s.logSync.released {
+		if p := s.byRegion[m.RegionID]; p != nil && p.Peer() == m.From {
+			w.Immediate = append(w.Immediate, m)
+		}
+	}
+	s.logSync.released = nil
+}

@@ -1,0 +1,61 @@
+// Bootstrap: the first state of a region on a store.
+
+package store
+
+import (
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Bootstrap writes the first state of this store's peer of r: an empty log that starts after replica.InitialPosition, and the peers of
+// r as voters. Every store that has a peer in r must be bootstrapped with the same r, before Open.
+//
+// Existing state is kept, so Bootstrap can be repeated, also after a crash.
+func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uint64) error {
+	peer, ok := r.PeerOn(storeID)
+	if !ok {
+		return fmt.Errorf("bootstrap: region %d has no peer on store %d", r.ID, storeID)
+	}
+	// The log comes first: if Open finds a record without a log, it assumes that the log is lost.
+	if err := bootstrapLog(log, r.ID); err != nil {
+		return fmt.Errorf("bootstrap of region %d: %w", r.ID, err)
+	}
+	if err := bootstrapData(data, r, peer); err != nil {
+		return fmt.Errorf("bootstrap of region %d: %w", r.ID, err)
+	}
+	return nil
+}
+
+func bootstrapLog(log raftlog.Log, id uint64) error {
+	if _, there, err := log.State(id); err != nil || there {
+		return err
+	}
+	start := replica.InitialPosition
+	var b raftlog.Batch
+	b.Create(id, start, raft.HardState{Term: start.Term, Commit: start.Index})
+	return log.Write(&b, engine.Synced)
+}
+
+func bootstrapData(data engine.Engine, r region.Region, peer region.Peer) error {
+	s, err := data.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if _, there, err := replica.ReadRecord(s, r.ID); err != nil || there {
+		return err
+	}
+	rec := replica.Record{Peer: peer, Region: r}
+	for _, p := range r.Peers {
+		rec.ConfState.Voters = append(rec.ConfState.Voters, p.ID)
+	}
+	var b engine.Batch
+	replica.PutRecord(&b, &rec)
+	replica.PutApplied(&b, r.ID, replica.InitialPosition)
+	return data.Write(&b, engine.Synced)
+}

@@ -1,0 +1,96 @@
+// The limit for all logs of a store together.
+
+package store_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+)
+
+const (
+	limitedRegions = 8
+	storeLogKiB    = 64
+)
+
+// limitedCluster returns a cluster of hibernating regions whose logs are limited only together.
+func limitedCluster(t *testing.T) (*storetest.Cluster, *storetest.Store) {
+	t.Helper()
+	return idleCluster(t, storetest.Options{Regions: limitedRegions, Config: func(cfg *store.Config) {
+		cfg.Limits.StoreCompactBytes = storeLogKiB << 10
+	}})
+}
+
+// writeKiB writes n values of 1 KiB to a region.
+func writeKiB(leader *storetest.Store, regionID uint64, n int) {
+	for range n {
+		leader.MustPut(fmt.Sprintf("%c0", 'a'+regionID-1), strings.Repeat("v", 1<<10))
+	}
+}
+
+// logKiB returns the size of the data in the logs of some regions.
+func logKiB(s *storetest.Store, from, to uint64) int {
+	bytes := 0
+	for id := from; id <= to; id++ {
+		for _, e := range s.Entries(id) {
+			bytes += len(e.Data)
+		}
+	}
+	return bytes >> 10
+}
+
+func TestLogsOfAllRegionsShareOneLimitAndOneSync(t *testing.T) {
+	c, leader := limitedCluster(t)
+	const rounds = 100
+	for range rounds {
+		for id := range uint64(limitedRegions) {
+			writeKiB(leader, id+1, 1)
+		}
+		c.Tick(3)
+		for _, s := range c.Stores {
+			require.LessOrEqual(t, logKiB(s, 1, limitedRegions), storeLogKiB*5/4, "KiB in the logs of store %d", s.ID)
+		}
+	}
+	const timesFull = rounds * limitedRegions / storeLogKiB
+	for _, s := range c.Stores {
+		assert.LessOrEqual(t, int(s.Core.Stats().DataSyncs), timesFull*5/4, "data syncs of store %d", s.ID)
+	}
+}
+
+func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
+	c, leader := limitedCluster(t)
+	writeKiB(leader, 1, 40)
+	writeKiB(leader, 2, 1)
+	c.Tick(2 * hibernateTicks)
+	require.Zero(t, leader.Core.Stats().AwakePeers)
+	writeKiB(leader, 3, 40)
+	c.Tick(3)
+	for _, s := range c.Stores {
+		assert.Zero(t, logKiB(s, 1, 1), "KiB in the log of region 1 on store %d", s.ID)
+		assert.Equal(t, 2, s.Core.Stats().AwakePeers, "only regions 1 and 3 are awake on store %d", s.ID)
+	}
+	c.Tick(2 * hibernateTicks)
+	assert.Zero(t, leader.Core.Stats().AwakePeers, "both hibernate again")
+}
+
+// Otherwise a store that is down for a minute would need a snapshot of every region.
+func TestStoreLimitKeepsEntriesThatFollowerLacks(t *testing.T) {
+	c, leader := limitedCluster(t)
+	late := c.Store(3)
+	c.Isolate(late)
+	for id := range uint64(limitedRegions) {
+		writeKiB(leader, id+1, 30)
+		c.Tick(1)
+	}
+	c.Heal()
+	c.Tick(20)
+	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
+	assert.Equal(t, leader.Pairs(), late.Pairs())
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), storeLogKiB*5/4, "KiB in the logs after store 3 has caught up")
+}

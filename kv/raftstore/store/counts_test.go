@@ -1,0 +1,125 @@
+// What a put costs: allocations, syncs and messages.
+
+package store_test
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/raftstore/store/storetest"
+)
+
+// allocations counts the allocations of f.
+func allocations(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.Mallocs - before.Mallocs
+}
+
+// putTogether puts n keys, all of which the leader handles in one turn.
+func putTogether(leader *storetest.Store, n int) {
+	requests := make([]*storetest.Request, n)
+	for i := range requests {
+		requests[i] = leader.Put(fmt.Sprintf("key%05d", i), strings.Repeat("v", 40))
+	}
+	leader.Cluster.MustSucceed(requests...)
+}
+
+// The leader's Handle, Turn and Done, without engines and network. raft/counts_test.go measures raft's share.
+func TestAllocationsOfPut(t *testing.T) {
+	for _, tt := range []struct {
+		together int
+		most     float64
+	}{{1, 26}, {16, 6.5}, {100, 5}} {
+		t.Run(fmt.Sprintf("%d in a turn", tt.together), func(t *testing.T) {
+			leader := storetest.New(t, storetest.Options{}).Elect(1)
+			putTogether(leader, tt.together) // allocates memory that later turns reuse
+			var count uint64
+			leader.Call = func(f func()) { count += allocations(f) }
+			syncs, rounds := leader.Core.Stats().LogSyncs, 2000/tt.together
+			for range rounds {
+				putTogether(leader, tt.together)
+			}
+			assert.LessOrEqual(t, float64(count)/float64(rounds*tt.together), tt.most)
+			assert.Equal(t, uint64(rounds), leader.Core.Stats().LogSyncs-syncs)
+		})
+	}
+}
+
+// The leader's own work for a put when a hundred share a turn, without engines and followers.
+func BenchmarkPutTogether(b *testing.B) {
+	leader := storetest.New(b, storetest.Options{}).Elect(1)
+	leader.Call = func(f func()) {
+		b.StartTimer()
+		f()
+		b.StopTimer()
+	}
+	b.ReportAllocs()
+	b.ResetTimer()
+	b.StopTimer()
+	for done := 0; done < b.N; done += 100 {
+		putTogether(leader, 100)
+	}
+}
+
+func TestSyncsAndMessagesOfPut(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	leader.MustPut("k", "v")
+	total := func() (logSyncs, messages, dataSyncs int) {
+		for _, s := range c.Stores {
+			stats := s.Core.Stats()
+			logSyncs, messages, dataSyncs = logSyncs+int(stats.LogSyncs), messages+int(stats.MessagesSent), dataSyncs+int(stats.DataSyncs)
+		}
+		return logSyncs, messages, dataSyncs
+	}
+	syncs, messages, _ := total()
+	for range 10 {
+		leader.MustPut("k", "v")
+	}
+	s, m, dataSyncs := total()
+	assert.Equal(t, 10*3, s-syncs, "each store syncs its log once for each put")
+	assert.Equal(t, 10*4, m-messages, "each follower gets an append and acknowledges it")
+	assert.Zero(t, dataSyncs)
+}
+
+// putEverywhere puts a key into each region. The leader of all regions handles the puts in one turn.
+func putEverywhere(leader *storetest.Store) {
+	var requests []*storetest.Request
+	for _, r := range leader.Cluster.Regions() {
+		first := cmp.Or(string(r.Range.Start), "a")
+		requests = append(requests, leader.Put(first, strings.Repeat("v", 40)))
+	}
+	leader.Cluster.MustSucceed(requests...)
+}
+
+func TestCostsOfPutsInManyRegions(t *testing.T) {
+	const regions, rounds = 100, 20
+	c := storetest.New(t, storetest.Options{Regions: regions})
+	leader := c.Elect(1)
+	total := func() (syncs, messages int) {
+		for _, s := range c.Stores {
+			stats := s.Core.Stats()
+			syncs, messages = syncs+int(stats.LogSyncs), messages+int(stats.MessagesSent)
+		}
+		return syncs, messages
+	}
+	putEverywhere(leader)
+	syncs, messages := total()
+	var count uint64
+	leader.Call = func(f func()) { count += allocations(f) }
+	for range rounds {
+		putEverywhere(leader)
+	}
+	s, m := total()
+	assert.Equal(t, rounds*3, s-syncs, "each store syncs its log once for a put in each region")
+	assert.Equal(t, rounds*regions*4, m-messages, "each follower gets an append for each region and acknowledges it")
+	assert.LessOrEqual(t, float64(count)/(regions*rounds), 9.5, "allocations of the leader for a put")
+}

@@ -1,0 +1,168 @@
+// Hibernation of idle regions: only awake peers get ticks. A store sends one heartbeat for all its leaders that hibernate.
+//
+//	store of the leaders  ── heartbeats (StoreHeartbeatTicks) ──►  store of followers
+//	                                                               silent for ElectionTicks, or restarted: its followers wake up,
+//	                                                               and elect leaders as if they had ticked all the time
+//
+// A follower assumes that its leader still leads while the leader's store sends heartbeats. That is wrong if the leader has changed,
+// and all messages about it were lost. A member of the region that is awake finds out, because it ticks, and wakes the others. No
+// member wakes a peer that was removed meanwhile, so package node asks the scheduler now and then (CurrentRegion).
+
+package store
+
+import (
+	"cmp"
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// neighbour is another store that shares hibernating regions with this store.
+type neighbour struct {
+	storeID     uint64
+	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
+	leaders     int    // leaders there whose followers hibernate here
+	incarnation uint64 // of that store, from the last append of these leaders
+	silent      int    // ticks since its last sign of life
+}
+
+// neighbour returns the neighbour with this id, which it adds if necessary.
+func (s *Store) neighbour(storeID uint64) *neighbour {
+	i, found := slices.BinarySearchFunc(s.neighbours, storeID, func(n neighbour, id uint64) int { return cmp.Compare(n.storeID, id) })
+	if !found {
+		s.neighbours = slices.Insert(s.neighbours, i, neighbour{storeID: storeID})
+	}
+	return &s.neighbours[i]
+}
+
+// setAwake adds a peer to s.awake, the peers that get ticks, or removes it.
+func (s *Store) setAwake(p *peer, awake bool) {
+	switch {
+	case awake == p.awake:
+		return
+	case awake:
+		p.position = len(s.awake)
+		s.awake = append(s.awake, p)
+	default:
+		last := s.awake[len(s.awake)-1]
+		s.awake[p.position], last.position = last, p.position
+		s.awake = s.awake[:len(s.awake)-1]
+	}
+	p.awake = awake
+}
+
+// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers (Replica.Hibernate). Afterwards it gets
+// no ticks (setAwake), and its leaderStore is this store. For each other store of the region, the count of followers grows by one
+// ([Store.neighbour]).
+func (s *Store) hibernateLeader(p *peer) {
+	p.Hibernate(s.incarnation)
+	p.leaderStore = s.cfg.StoreID
+	s.countFollowers(p, 1)
+	s.setAwake(p, false)
+}
+
+// countFollowers adds n to neighbour.followers for each other store of p's region. The peers of a region don't change while it
+// hibernates.
+func (s *Store) countFollowers(p *peer, n int) {
+	for _, other := range p.Region().Peers {
+		if other.StoreID != s.cfg.StoreID {
+			s.neighbour(other.StoreID).followers += n
+		}
+	}
+}
+
+// hibernateFollower makes a follower hibernate after msg, the last append of its leader. That message is also a sign of life of the
+// leader's store (heardFrom). Afterwards the peer gets no ticks, and its leaderStore is that store. That store's
+// neighbour.leaders grows by one, and neighbour.incarnation is the incarnation of the message.
+func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
+	s.heardFrom(msg)
+	n := s.neighbour(msg.From.StoreID)
+	n.leaders++
+	n.incarnation = msg.Incarnation
+	p.leaderStore = msg.From.StoreID
+	s.setAwake(p, false)
+}
+
+// wake marks a peer as in use (Replica.Touch), even if it is already awake. The store calls it before the peer gets a request or
+// message. A peer that hibernates gets ticks again, no neighbour counts it any longer, and it learns how much time has passed
+// (Replica.Wake). Wake needs the time at which the last tick was due: one TickInterval before nextTick. The region has the same
+// peers as when the hibernation began.
+//
+// A peer hibernates as the leader if its leaderStore is this store. For a leader, Wake's silent is 0. For a follower, it is the silent
+// count of its leader's store. wake needn't clear leaderStore or queue the peer.
+func (s *Store) wake(p *peer) {
+	p.Touch()
+	if p.awake {
+		return
+	}
+	silent := 0
+	if p.leaderStore == s.cfg.StoreID {
+		s.countFollowers(p, -1)
+	} else {
+		n := s.neighbour(p.leaderStore)
+		n.leaders--
+		silent = n.silent
+	}
+	p.Wake(s.nextTick-s.cfg.TickInterval, silent)
+	s.setAwake(p, true)
+}
+
+// wakeFollowers wakes all peers whose leaders were on a store.
+func (s *Store) wakeFollowers(storeID uint64) {
+	for _, p := range s.peers {
+		if !p.awake && p.leaderStore == storeID {
+			s.wake(p)
+		}
+	}
+}
+
+// heardFrom handles a sign of life of another store. If the message's incarnation differs from the neighbour's, that store has restarted
+// and lost its leaders. Then all peers that hibernate with a leader there wake up, and no others. In any case silent becomes 0, before or
+// after they wake up. heardFrom needn't record the new incarnation: hibernateFollower does.
+//
+// An unknown store may become a neighbour. Neighbours are never removed.
+func (s *Store) heardFrom(msg *replica.Message) {
+	n := s.neighbour(msg.From.StoreID)
+	if n.leaders > 0 && n.incarnation != msg.Incarnation {
+		s.wakeFollowers(n.storeID)
+	}
+	n.silent = 0
+}
+
+// tickNeighbours runs in every turn, but acts only once for each value of nextTick (neighboursAt). So several late ticks count as one:
+// this store was paused, and heartbeats may be waiting in its queue.
+//
+//   - Every StoreHeartbeatTicks (heartbeatElapsed), each neighbour with followers gets one message in w.Immediate: a raft.MsgHeartbeat with
+//     this store's incarnation and without a region. From and To have only a StoreID.
+//   - The silent count of each neighbour with leaders grows by one. If it is ElectionTicks or more, the followers of these
+//     leaders wake up.
+//
+// heartbeatElapsed counts even while no neighbour has followers.
+func (s *Store) tickNeighbours(w *replica.Work) {
+	if s.neighboursAt == s.nextTick {
+		return
+	}
+	s.neighboursAt = s.nextTick
+	s.heartbeatElapsed++
+	due := s.heartbeatElapsed >= s.cfg.StoreHeartbeatTicks
+	if due {
+		s.heartbeatElapsed = 0
+	}
+	for i := range s.neighbours {
+		n := &s.neighbours[i]
+		if due && n.followers > 0 {
+			w.Immediate = append(w.Immediate, replica.Message{
+				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: n.storeID},
+				Incarnation: s.incarnation, Raft: raft.Message{Type: raft.MsgHeartbeat},
+			})
+		}
+		if n.leaders > 0 {
+			n.silent++
+			if n.silent >= s.cfg.Raft.ElectionTicks {
+				s.wakeFollowers(n.storeID)
+			}
+		}
+	}
+}

@@ -1,0 +1,303 @@
+// Hibernation: what an idle region costs, what wakes it up, and what happens if its leader's store is gone.
+
+package store_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+const hibernateTicks = 15
+
+func hibernates(cfg *store.Config) { cfg.HibernateTicks = hibernateTicks }
+
+// idleCluster returns a cluster whose regions hibernate, led by store 1.
+func idleCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *storetest.Store) {
+	t.Helper()
+	change := options.Config
+	options.Config = func(cfg *store.Config) {
+		hibernates(cfg)
+		if change != nil {
+			change(cfg)
+		}
+	}
+	c := storetest.New(t, options)
+	leader := c.Elect(1)
+	c.Tick(2 * hibernateTicks)
+	for _, s := range c.Stores {
+		require.Zero(t, s.Core.Stats().AwakePeers, "store %d", s.ID)
+	}
+	return c, leader
+}
+
+// cost returns the messages that were sent, and the ticks that peers got.
+func cost(c *storetest.Cluster) (messages, ticks uint64) {
+	for _, s := range c.Stores {
+		stats := s.Core.Stats()
+		messages, ticks = messages+stats.MessagesSent, ticks+stats.PeerTicks
+	}
+	return messages, ticks
+}
+
+func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
+	for _, regions := range []int{10, 10_000} {
+		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions})
+		messages, ticks := cost(c)
+		c.Tick(100)
+		m, n := cost(c)
+		assert.Equal(t, uint64(100), m-messages, "%d regions, led by one of two stores", regions)
+		assert.Zero(t, n-ticks, "%d regions", regions)
+	}
+}
+
+func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 4 }})
+	messages, ticks := cost(c)
+	c.Isolate(leader)
+	c.Tick(4)
+	c.Heal()
+	c.Tick(96)
+	m, n := cost(c)
+	assert.Equal(t, uint64(25), m-messages)
+	assert.Zero(t, n-ticks, "no peer wakes up")
+}
+
+func TestRequestsWakeRegion(t *testing.T) {
+	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
+		c, leader := idleCluster(t, storetest.Options{Regions: 3, Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
+		term := leader.View(2).Term
+		leader.MustPut("b", "1")
+		assert.Equal(t, 1, leader.Core.Stats().AwakePeers, "the other regions go on hibernating")
+		c.Tick(3 * hibernateTicks)
+		assert.Zero(t, leader.Core.Stats().AwakePeers)
+		c.MustSucceed(leader.Read("b"))
+		c.Tick(3 * hibernateTicks)
+		assert.Equal(t, term, leader.View(2).Term, "the leader stays")
+		for _, s := range c.Stores {
+			assert.Equal(t, "1", s.Get("b"))
+			assert.Zero(t, s.Core.Stats().AwakePeers)
+		}
+	}
+}
+
+// The request wakes the follower, which names the leader in its answer. The leader is not deposed.
+func TestRequestToHibernatingFollower(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{})
+	term := leader.View().Term
+	r := c.Store(2).Put("k", "v")
+	c.Run()
+	notLeader, ok := storetest.ErrorAs[*region.NotLeaderError](r)
+	require.True(t, ok)
+	assert.Equal(t, uint64(1), notLeader.Leader.StoreID)
+	c.Tick(5 * hibernateTicks)
+	assert.Equal(t, term, leader.View().Term, "the leader stays")
+	assert.Zero(t, leader.Core.Stats().AwakePeers+c.Store(2).Core.Stats().AwakePeers)
+}
+
+// The lease of a leader that hibernates ends with time, although it gets no ticks. Meanwhile others may have elected a leader.
+func TestHibernatingLeaderHasNoLease(t *testing.T) {
+	c, old := idleCluster(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	assert.Less(t, old.View().LeaseUntil, old.Clock())
+	c.Isolate(old)
+	c.Tick(30)
+	next := c.WaitForLeader()
+	next.MustPut("k", "2")
+	stale := old.Read("k")
+	c.Run()
+	assert.False(t, stale.Answered(), "no quorum has confirmed the old leader")
+	assert.Less(t, old.View().LeaseUntil, old.Clock())
+}
+
+func TestRegionsElectLeadersWhenStoreOfLeadersIsGone(t *testing.T) {
+	for name, fail := range map[string]func(c *storetest.Cluster, s *storetest.Store){
+		"it crashes":                   func(_ *storetest.Cluster, s *storetest.Store) { s.Crash(storetest.LoseUnsynced) },
+		"nothing from it arrives":      func(c *storetest.Cluster, s *storetest.Store) { c.Network = lossyLinks(s.ID, 0) },
+		"nothing from or to it passes": func(c *storetest.Cluster, s *storetest.Store) { c.Isolate(s) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, old := idleCluster(t, storetest.Options{Regions: 20})
+			fail(c, old)
+			c.Tick(3*10, c.Stores[1], c.Stores[2]) // an election timeout is less than twice 10 ticks
+			for id := range uint64(20) {
+				assert.True(t, c.Store(2).Leads(id+1) || c.Store(3).Leads(id+1), "region %d", id+1)
+			}
+		})
+	}
+}
+
+// lossyLinks loses what one store sends to another; 0 is any store.
+func lossyLinks(from, to uint64) func(m *replica.Message) storetest.Delivery {
+	return func(m *replica.Message) storetest.Delivery {
+		if (from == 0 || m.From.StoreID == from) && (to == 0 || m.To.StoreID == to) {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+}
+
+// One store no longer hears from the leaders, but the other store does. The leaders are not deposed.
+func TestLeaderStaysWhenOneLinkIsCut(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{Regions: 3})
+	term := leader.View().Term
+	c.Network = lossyLinks(1, 3)
+	c.Tick(10 * hibernateTicks)
+	c.Heal()
+	c.Tick(4 * hibernateTicks)
+	assert.Equal(t, term, leader.View().Term)
+	assert.Zero(t, leader.Core.Stats().AwakePeers, "the regions hibernate again")
+}
+
+func TestRestartWakesRegions(t *testing.T) {
+	for id := range uint64(3) {
+		t.Run(fmt.Sprintf("store %d", id+1), func(t *testing.T) {
+			c, _ := idleCluster(t, storetest.Options{Regions: 3})
+			c.Store(id + 1).Restart(storetest.LoseUnsynced)
+			c.Tick(30)
+			leader := c.WaitForLeader()
+			leader.MustPut("b", "1")
+			c.Tick(4 * hibernateTicks)
+			for _, s := range c.Stores {
+				assert.Equal(t, "1", s.Get("b"))
+				assert.Zero(t, s.Core.Stats().AwakePeers, "store %d", s.ID)
+			}
+		})
+	}
+}
+
+// A store that has restarted goes on sending heartbeats, for other regions. They don't count for the regions that it led before
+// the restart.
+func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
+	c, _ := idleCluster(t, storetest.Options{Regions: 3})
+	follower := c.Store(2)
+	c.Deliver(replica.Message{From: region.Peer{StoreID: 1}, To: region.Peer{StoreID: 2}, Incarnation: 99,
+		Raft: raft.Message{Type: raft.MsgHeartbeat}})
+	c.Run()
+	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
+}
+
+// The last append may be lost, or a follower may still be busy. It asks for votes, and its leader answers with a heartbeat.
+func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: hibernates})
+	leader := c.Elect(1)
+	term := leader.View().Term
+	lost := 0
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.Incarnation != 0 && m.RegionID != 0 && m.To.StoreID == 3 && lost < 2 {
+			lost++
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.Tick(15 * hibernateTicks)
+	assert.Equal(t, 2, lost)
+	assert.Equal(t, term, leader.View().Term)
+	assert.Zero(t, c.Store(3).Core.Stats().AwakePeers)
+}
+
+// If a new leader hibernated at once, the followers would get its last append before they have applied its first entry, and go on
+// ticking.
+func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: hibernates})
+	c.Network = storetest.DropAll
+	c.Tick(2 * hibernateTicks)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
+			return storetest.Hold
+		}
+		return storetest.Deliver
+	}
+	leader := c.Elect(1)
+	c.Heal()
+	c.DeliverHeld()
+	c.Run()
+	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
+}
+
+// A learner that has restarted can't ask for votes. Its last entries may not be committed, as far as it knows.
+func TestRestartedLearnerWakesItsRegion(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: hibernates})
+	leader, learner := c.Elect(1), c.Store(3)
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	leader.MustPut("k", "v")
+	c.Tick(2 * hibernateTicks)
+	require.Zero(t, leader.Core.Stats().AwakePeers)
+	learner.Restart(storetest.KeepAll)
+	c.Tick(4 * hibernateTicks)
+	assert.Equal(t, "v", learner.Get("k"))
+	assert.Zero(t, learner.Core.Stats().AwakePeers, "it follows the leader again")
+}
+
+func TestRegionWithUnreachableMemberStaysAwake(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: hibernates})
+	leader := c.Elect(1)
+	c.Isolate(c.Store(3))
+	c.Tick(10 * hibernateTicks)
+	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
+	c.Heal()
+	c.Tick(5 * hibernateTicks)
+	assert.Zero(t, leader.Core.Stats().AwakePeers)
+}
+
+// The removed peer hibernates and hears nothing: the driver asks the scheduler for such regions now and then.
+func TestHibernatingPeerIsRemoved(t *testing.T) {
+	c, leader := idleCluster(t, storetest.Options{})
+	gone := c.Store(3)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == 3 && !m.IsStoreHeartbeat() {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	leader.MustPut("k", "v") // the leader wakes up, and learns that store 2 responds
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
+	c.Tick(5 * hibernateTicks)
+	require.Equal(t, 1, gone.Core.Stats().Peers)
+	gone.Deliver(store.CurrentRegion{Region: leader.View().Region})
+	c.Run()
+	assert.Zero(t, gone.Core.Stats().Peers)
+	assert.Zero(t, gone.Core.Stats().AwakePeers)
+}
+
+// A log compaction that is in progress when the region hibernates still finishes.
+func TestHibernatingRegionTruncatesLog(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { hibernates(cfg); shortLogs(cfg) }})
+	leader := c.Elect(1)
+	leader.HoldJobs = storetest.Is[store.SyncData]
+	putMany(leader, 60)
+	c.Tick(2 * hibernateTicks)
+	require.Zero(t, leader.Core.Stats().AwakePeers)
+	before := leader.LogState().Truncated.Index
+	leader.HoldJobs = nil
+	for _, j := range leader.Jobs {
+		j.Held = false
+	}
+	c.Run()
+	assert.Greater(t, leader.LogState().Truncated.Index, before)
+}
+
+// Follower 3 has delayed the compaction for as long as the region was idle.
+func TestLongLogIsCompactedBeforeRegionHibernates(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
+		hibernates(cfg)
+		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 10, 1000
+	}})
+	leader := c.Elect(1)
+	c.Isolate(c.Store(3))
+	putMany(leader, 30)
+	c.Tick(2 * hibernateTicks)
+	c.Heal()
+	c.Tick(2)
+	state := leader.LogState()
+	assert.LessOrEqual(t, state.Last.Index-state.Truncated.Index, uint64(10))
+	c.Tick(2 * hibernateTicks)
+	assert.Zero(t, leader.Core.Stats().AwakePeers)
+}

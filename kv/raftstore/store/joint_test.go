@@ -1,0 +1,156 @@
+// Joint changes, and changes that would leave no quorum.
+
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/raft"
+)
+
+// withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1 leads.
+func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader := c.Elect(1)
+	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
+	c.Tick(5)
+	return c, leader
+}
+
+// roles returns the roles of a region's peers on stores 1 to 4.
+func roles(v replica.View) (all [4]replica.Role) {
+	for _, p := range v.Region.Peers {
+		all[p.StoreID-1] = v.Role(p.ID)
+	}
+	return all
+}
+
+var (
+	duringMove = [4]replica.Role{replica.Voter, replica.Voter, replica.DemotingVoter, replica.IncomingVoter}
+	afterMove  = [4]replica.Role{replica.Voter, replica.Voter, replica.Learner, replica.Voter}
+)
+
+// enterJoint moves the vote of store 3 to store 4, and isolates some stores as soon as the leader is in the joint configuration.
+func enterJoint(c *storetest.Cluster, isolated ...*storetest.Store) {
+	c.After = func(s *storetest.Store, _ store.Effect) {
+		if s.View().Joint != nil {
+			c.After = nil
+			c.Isolate(isolated...)
+		}
+	}
+	c.MustSucceed(c.Store(1).ReplaceVoter(3, 4))
+	require.Nil(c.T, c.After, "the configuration was joint")
+}
+
+func TestMoveSurvivesLossOfOldAndNewVoter(t *testing.T) {
+	c, leader := withLearner(t)
+	enterJoint(c, c.Store(3), c.Store(4))
+	leader.MustPut("k", "v")
+	assert.Equal(t, afterMove, roles(leader.View()))
+}
+
+func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
+	for _, lost := range []uint64{3, 4} {
+		c, leader := withLearner(t)
+		enterJoint(c, c.Store(2), c.Store(lost))
+		put := leader.Put("k", "v")
+		c.Tick(2)
+		assert.False(t, put.Answered())
+		assert.Equal(t, duringMove, roles(leader.View()))
+	}
+}
+
+func TestRegionsOfSplitLeaveJointConfiguration(t *testing.T) {
+	c, leader := withLearner(t)
+	c.After = func(s *storetest.Store, _ store.Effect) {
+		if s.View().Joint != nil {
+			c.After = nil
+			s.Split(1, "g")
+			s.HandleInbox() // before raft appends the entry that leaves
+		}
+	}
+	c.MustSucceed(leader.ReplaceVoter(3, 4))
+	c.Tick(2)
+	assert.Contains(t, storetest.FormatEntries(leader.Entries(2)), "membership change")
+	assert.Equal(t, afterMove, roles(leader.View(1)))
+	assert.Equal(t, afterMove, roles(leader.View(2)))
+}
+
+func TestDemotedLeaderTransfersLeadership(t *testing.T) {
+	c, leader := withLearner(t)
+	c.MustSucceed(leader.ReplaceVoter(1, 4))
+	c.Tick(2)
+	assert.NotContains(t, []uint64{0, 1}, c.Store(4).View().Leader.StoreID)
+}
+
+func TestCrashDuringJointChange(t *testing.T) {
+	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) { return withLearner(t) },
+		func(c *storetest.Cluster, s *storetest.Store) {
+			s.ReplaceVoter(3, 4)
+			c.Run()
+		}, func(c *storetest.Cluster, _ *storetest.Store) {
+			leader := c.Elect(2)
+			c.Tick(2)
+			for _, s := range c.Stores {
+				assert.Nil(t, s.View().Joint)
+				assert.Equal(t, roles(leader.View()), roles(s.View()))
+			}
+		})
+}
+
+func TestJointChangeNeedsLearnerAndVoter(t *testing.T) {
+	c, leader := withLearner(t)
+	for _, stores := range [][2]uint64{{3, 2}, {3, 5}, {4, 4}, {5, 4}} {
+		r := leader.ReplaceVoter(stores[0], stores[1])
+		c.Run()
+		assert.ErrorIs(t, r.Err(), raft.ErrBadConfChange, r.Name)
+	}
+}
+
+func TestChangeThatLeavesNoLiveQuorumIsRefused(t *testing.T) {
+	c, leader := withLearner(t)
+	c.Isolate(c.Store(3), c.Store(4))
+	c.Tick(11)
+	last := leader.LogState().Last
+	requests := []*storetest.Request{
+		leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2)),
+		leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 2)),
+		leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 4)),
+		leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 5)),
+		leader.ReplaceVoter(2, 4),
+	}
+	c.Run()
+	for _, r := range requests {
+		assert.ErrorIs(t, r.Err(), store.ErrNoQuorum, r.Name)
+	}
+	assert.Equal(t, last, leader.LogState().Last)
+	change(leader, raft.ConfChangeRemoveNode, storetest.Peer(1, 3))
+}
+
+func TestIDOfRemovedPeerIsRefused(t *testing.T) {
+	c, first := withLearner(t)
+	removed := storetest.Peer(1, 4)
+	change(first, raft.ConfChangeRemoveNode, removed)
+	leader := c.Store(2)
+	c.MustSucceed(first.TransferLeader(leader))
+	c.Tick(5)
+	last := leader.LogState().Last
+	elsewhere := removed
+	elsewhere.StoreID = 5
+	requests := []*storetest.Request{
+		leader.ChangePeer(raft.ConfChangeAddLearner, removed),
+		leader.ChangePeer(raft.ConfChangeAddNode, removed),
+		leader.ChangePeer(raft.ConfChangeAddLearner, elsewhere),
+	}
+	c.Run()
+	for _, r := range requests {
+		assert.ErrorIs(t, r.Err(), raft.ErrBadConfChange, r.Name)
+	}
+	assert.Equal(t, last, leader.LogState().Last)
+}

@@ -1,0 +1,421 @@
+// Membership: how peers are created, replaced and destroyed, also across crashes.
+
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+const (
+	addNode    = raft.ConfChangeAddNode
+	addLearner = raft.ConfChangeAddLearner
+	removeNode = raft.ConfChangeRemoveNode
+)
+
+// change changes the membership of region 1.
+func change(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer) {
+	leader.Cluster.T.Helper()
+	leader.Cluster.MustSucceed(leader.ChangePeer(kind, peer))
+}
+
+func logs(s *storetest.Store) []uint64 {
+	ids, err := s.Log.Regions()
+	s.Cluster.Must("listing the regions of the log", err)
+	return ids
+}
+
+func TestNewPeerGetsSnapshot(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader, added := c.Elect(1), c.Store(4)
+	putMany(leader, 10)
+	change(leader, addNode, storetest.Peer(1, 4))
+	c.Tick(5)
+	assert.Equal(t, leader.Pairs(), added.Pairs())
+	assert.Equal(t, region.Epoch{ConfVer: 2, Version: 1}, added.View().Region.Epoch)
+	assert.Len(t, added.View().Region.Peers, 4)
+
+	added.Restart(storetest.LoseUnsynced)
+	c.Tick(3)
+	leader.MustPut("k", "after the restart")
+	c.Tick(1)
+	assert.Equal(t, "after the restart", added.Get("k"))
+}
+
+func TestLearnerIsPromoted(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader := c.Elect(1)
+	leader.MustPut("k", "v")
+	change(leader, addLearner, storetest.Peer(1, 4))
+	c.Tick(5)
+	assert.Equal(t, "v", c.Store(4).Get("k"))
+	change(leader, addNode, storetest.Peer(1, 4))
+	assert.Len(t, leader.View().Region.Peers, 4)
+	assert.Equal(t, uint64(3), leader.View().Region.Epoch.ConfVer)
+}
+
+func TestImpossibleChangesAreRefused(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	for name, tt := range map[string]struct {
+		kind raft.ConfChangeType
+		peer region.Peer
+	}{
+		"remove the leader":        {removeNode, storetest.Peer(1, 1)},
+		"remove an unknown peer":   {removeNode, storetest.Peer(1, 9)},
+		"a second peer on a store": {addNode, region.Peer{ID: 99, StoreID: 2}},
+		"no peer":                  {addNode, region.Peer{}},
+		"a peer that moves":        {addNode, region.Peer{ID: 12, StoreID: 4}},
+	} {
+		r := leader.ChangePeer(tt.kind, tt.peer)
+		c.Run()
+		assert.ErrorIs(t, r.Err(), raft.ErrBadConfChange, name)
+	}
+}
+
+func TestChangeWithStaleEpochIsRefused(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	stale := leader.Context()
+	stale.Epoch = leader.View().Region.Epoch
+	change(leader, addLearner, storetest.Peer(1, 4))
+	r := leader.Request("add a peer with a stale epoch", func(id uint64) store.Event {
+		return store.ChangePeer{ID: id, RequestContext: stale, Type: addNode, Peer: storetest.Peer(1, 5)}
+	})
+	c.Run()
+	assert.ErrorAs(t, r.Err(), new(*region.EpochNotMatchError))
+}
+
+func TestRemovedLeaderLeavesLeaderBehind(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 2})
+	old, next := c.Elect(1), c.Store(2)
+	c.MustSucceed(old.TransferLeader(next))
+	c.Tick(2)
+	change(next, removeNode, storetest.Peer(1, 1))
+	c.Tick(60)
+	next.MustPut("k", "v")
+	assert.True(t, old.View().Removed)
+}
+
+// Destroying a peer deletes only the data and the log of its own region.
+func TestDestroyedPeerLeavesOtherRegionsAlone(t *testing.T) {
+	for _, tt := range []struct {
+		remove []uint64
+		data   string
+		logs   []uint64
+	}{
+		{[]uint64{2}, "default: a=1", []uint64{1}},
+		{[]uint64{1}, "default: b=1", []uint64{2}},
+		{[]uint64{1, 2}, "", nil},
+	} {
+		c := storetest.New(t, storetest.Options{Regions: 2})
+		leader, s := c.Elect(1), c.Store(3)
+		leader.MustPut("a", "1")
+		leader.MustPut("b", "1")
+		for _, id := range tt.remove {
+			c.MustSucceed(leader.ChangePeer(removeNode, storetest.Peer(id, 3), id))
+		}
+		c.Tick(60)
+		for _, id := range tt.remove {
+			assert.True(t, s.View(id).Removed, "region %d", id)
+		}
+		assert.Equal(t, tt.data, s.Pairs())
+		assert.ElementsMatch(t, tt.logs, logs(s))
+	}
+}
+
+func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	change(leader, removeNode, storetest.Peer(1, 3))
+	c.Tick(60)
+	require.True(t, s.View().Removed)
+	for range 2 {
+		assert.Equal(t, replica.StalePeer, refused(t, s, storetest.Message(1, 3, raft.Message{Type: raft.MsgHeartbeat, Term: 6})))
+		assert.Zero(t, s.Core.Stats().Peers)
+		s.Restart(storetest.LoseUnsynced)
+	}
+}
+
+// refused delivers a message and returns why it is refused; replica.NumReasons if it is not.
+func refused(t *testing.T, s *storetest.Store, m replica.Message) replica.Reason {
+	t.Helper()
+	before := s.Core.Stats().Refused
+	s.Cluster.Deliver(m)
+	s.Cluster.Run()
+	found := replica.NumReasons
+	for reason, count := range s.Core.Stats().Refused {
+		if count > before[reason] {
+			require.Equal(t, replica.NumReasons, found, "refused once")
+			found = replica.Reason(reason)
+		}
+	}
+	return found
+}
+
+// Store 3 misses the removal of its peer. The region's next peer on that store replaces it.
+func TestNewPeerReplacesStalePeer(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	putMany(leader, 5)
+	c.Isolate(s)
+	change(leader, removeNode, storetest.Peer(1, 3))
+	c.Tick(2)
+	c.Heal()
+	leader.MustPut("k", "v")
+	newPeer := region.Peer{ID: 99, StoreID: 3}
+	change(leader, addNode, newPeer)
+	c.Tick(10)
+	assert.Equal(t, newPeer, s.View().Peer)
+	assert.Equal(t, leader.Pairs(), s.Pairs())
+	s.Restart(storetest.LoseUnsynced)
+	c.Tick(5)
+	assert.Equal(t, leader.Pairs(), s.Pairs())
+}
+
+func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	leader.MustPut("k", "v")
+	c.Tick(1)
+	next := region.Epoch{ConfVer: 3, Version: 1}
+	for name, tt := range map[string]struct {
+		kind  raft.MessageType
+		epoch region.Epoch
+		want  replica.Reason
+	}{
+		"a response to a leader":    {raft.MsgAppResp, next, replica.StalePeer},
+		"a response to a candidate": {raft.MsgVoteResp, next, replica.StalePeer},
+		"a ConfVer far ahead":       {raft.MsgHeartbeat, region.Epoch{ConfVer: 1 << 60, Version: 1}, replica.BadMessage},
+		"a Version far ahead":       {raft.MsgHeartbeat, region.Epoch{ConfVer: 3, Version: 1 << 60}, replica.BadMessage},
+	} {
+		m := storetest.Message(1, 3, raft.Message{Type: tt.kind, Term: 9})
+		m.To.ID, m.Raft.To, m.Epoch = 1000, 1000, tt.epoch
+		assert.Equal(t, tt.want, refused(t, s, m), name)
+	}
+	assert.Equal(t, "v", s.Get("k"))
+}
+
+func TestUnknownRegions(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1, Config: func(cfg *store.Config) { cfg.Limits.MaxUninitialized = 3 }})
+	s := c.Store(4)
+	message := func(regionID uint64, kind raft.MessageType) replica.Message {
+		m := storetest.Message(2, s.ID, raft.Message{Type: kind, Term: 9})
+		m.RegionID = regionID
+		return m
+	}
+	assert.Equal(t, replica.UnknownRegion, refused(t, s, message(50, raft.MsgAppResp)))
+	for id := uint64(50); id < 60; id++ {
+		want := replica.NumReasons
+		if id >= 53 {
+			want = replica.TooMany
+		}
+		assert.Equal(t, want, refused(t, s, message(id, raft.MsgHeartbeat)), "region %d", id)
+	}
+	assert.Equal(t, 3, s.Core.Stats().Peers)
+}
+
+// A peer without data must not vote twice in a term, although the store has no record of it.
+func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	c.Network = storetest.DropAll
+	s := c.Store(4)
+	for _, candidate := range []uint64{1, 2} {
+		c.Deliver(storetest.Message(candidate, 4, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8}))
+		c.Run()
+		s.Restart(storetest.LoseUnsynced)
+	}
+	responses := c.SentBy(s, raft.MsgVoteResp)
+	require.Len(t, responses, 2)
+	assert.False(t, responses[0].Raft.Reject)
+	assert.True(t, responses[1].Raft.Reject)
+}
+
+// A crash before any write leaves a peer with all its data, or none of it and no log.
+func TestCrashWhileDestroyingPeer(t *testing.T) {
+	kept, destroyed := 0, 0
+	for write := range 6 {
+		c := storetest.New(t, storetest.Options{})
+		leader, s := c.Elect(1), c.Store(3)
+		putMany(leader, 5)
+		change(leader, removeNode, storetest.Peer(1, 3))
+		c.Tick(2)
+		c.Before = func(o *storetest.Store, e store.Effect) {
+			if o != s || !storetest.Is[store.WriteData](e) && !storetest.Is[store.SyncData](e) && !storetest.Is[store.WriteLog](e) {
+				return
+			}
+			if write == 0 {
+				s.Crash(storetest.LoseUnsynced)
+			}
+			write--
+		}
+		c.Tick(60)
+		c.Before = nil
+		if !s.Running() {
+			s.Start()
+		}
+		c.Tick(60)
+		if s.Core.Stats().Peers == 1 { // the removal was not durable
+			kept++
+			assert.Equal(t, leader.Pairs(), s.Pairs())
+			continue
+		}
+		destroyed++
+		assert.Empty(t, s.Pairs())
+		assert.Empty(t, logs(s))
+	}
+	assert.NotZero(t, kept)
+	assert.Greater(t, destroyed, 2)
+}
+
+// A sync of the data that started before the peer was destroyed does not cover the deletion of its data.
+func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader, s := c.Elect(1), c.Store(3)
+	s.HoldJobs = storetest.Is[store.SyncData]
+	putMany(leader, 40)
+	c.Tick(3)
+	change(leader, removeNode, storetest.Peer(1, 3))
+	c.Tick(60)
+	for range 2 {
+		require.Len(t, s.Jobs, 1)
+		require.Len(t, logs(s), 1)
+		s.Jobs[0].Finish()
+		c.Run()
+	}
+	assert.Empty(t, logs(s))
+}
+
+// A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot is installed only if it is for
+// a newer peer.
+func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
+	for _, later := range []int{0, 1} {
+		c := storetest.New(t, storetest.Options{Spares: 1})
+		s := c.Store(4)
+		destroyed := storetest.Peer(1, 4)
+		receiver := region.Peer{ID: destroyed.ID + uint64(later), StoreID: 4}
+		r := c.Region(1)
+		r.Peers = append(r.Peers, receiver)
+		header := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1), To: receiver, Region: r,
+			Position: raftlog.Position{Index: 9, Term: 6}, Term: 6}
+		encoded, err := snapshot.EncodeHeader(header)
+		require.NoError(t, err)
+		var log raftlog.Batch
+		log.Create(1, raftlog.Position{}, raft.HardState{})
+		log.Install(1, header.Position, raftlog.Install{File: "gone", Header: encoded})
+		require.NoError(t, s.Log.Write(&log, engine.Synced))
+		var data engine.Batch
+		replica.PutRecord(&data, &replica.Record{Peer: destroyed, Region: r, Tombstone: true})
+		require.NoError(t, s.Data.Write(&data, engine.Synced))
+
+		s.HoldJobs = storetest.Is[store.Install]
+		s.Restart(storetest.LoseUnsynced)
+		c.Run()
+		assert.Equal(t, later, s.Core.Stats().Peers)
+		assert.Len(t, s.Jobs, later)
+		assert.Len(t, logs(s), later)
+	}
+}
+
+// A removed peer that missed its removal notices that it has no leader. The scheduler knows why.
+func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
+	for name, miss := range map[string]func(leader, s *storetest.Store){
+		"it was isolated": func(leader, s *storetest.Store) {
+			change(leader, addNode, storetest.Peer(1, 4))
+			leader.Cluster.Tick(5)
+			leader.Cluster.Isolate(s)
+			change(leader, removeNode, storetest.Peer(1, 4))
+		},
+		"it was down": func(leader, s *storetest.Store) {
+			change(leader, addNode, storetest.Peer(1, 4))
+			leader.Cluster.Tick(5)
+			s.Crash(storetest.LoseUnsynced)
+			change(leader, removeNode, storetest.Peer(1, 4))
+			leader.Cluster.Tick(2)
+			s.Start()
+		},
+		"it was installing its first snapshot": func(leader, s *storetest.Store) {
+			s.HoldJobs = storetest.Is[store.Install]
+			change(leader, addLearner, storetest.Peer(1, 4))
+			leader.Cluster.Tick(5)
+			require.Len(t, s.Jobs, 1)
+			leader.Cluster.Isolate(s)
+			change(leader, removeNode, storetest.Peer(1, 4))
+			leader.Cluster.Tick(2)
+			s.Jobs[0].Finish()
+		},
+		"it has never got a snapshot": func(leader, s *storetest.Store) {
+			leader.Cluster.Network = storetest.DropTypes(raft.MsgSnap)
+			change(leader, addLearner, storetest.Peer(1, 4))
+			leader.Cluster.Tick(5)
+			require.Equal(t, 1, s.Core.Stats().Peers)
+			change(leader, removeNode, storetest.Peer(1, 4))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := storetest.New(t, storetest.Options{Spares: 1})
+			leader, s := c.Elect(1), c.Store(4)
+			putMany(leader, 5)
+			before := leader.View().Region
+			miss(leader, s)
+			c.Tick(2)
+			c.Heal()
+			c.Tick(120)
+			require.True(t, s.View().Silent)
+			s.Deliver(store.CurrentRegion{Region: before})
+			c.Run()
+			assert.Equal(t, 1, s.Core.Stats().Peers, "the scheduler has not heard of the peer yet")
+			s.Deliver(store.CurrentRegion{Region: leader.View().Region})
+			c.Tick(1)
+			assert.Zero(t, s.Core.Stats().Peers)
+			assert.Empty(t, s.Pairs())
+			assert.Empty(t, logs(s))
+		})
+	}
+}
+
+// A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads forever if it misses its removal.
+func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.DisableCheckQuorum = true }})
+	old := c.Elect(1)
+	old.MustPut("a", "1")
+	c.Isolate(old)
+	put := old.Put("a", "2")
+	c.Run()
+	next := c.Elect(2)
+	change(next, removeNode, storetest.Peer(1, 1))
+	c.Heal()
+	old.Cancel(put)
+	c.Tick(120)
+	c.MustWait(put, "the old leader hears from no member")
+	old.Deliver(store.CurrentRegion{Region: next.View().Region})
+	c.Tick(1)
+	assert.ErrorAs(t, put.Err(), new(*region.UndeterminedError))
+	assert.Empty(t, old.Pairs())
+}
+
+func TestSilentMemberStays(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	putMany(leader, 5)
+	c.Isolate(s)
+	change(leader, removeNode, storetest.Peer(1, 2))
+	c.Tick(120)
+	require.True(t, s.View().Silent)
+	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
+	c.Heal()
+	c.Tick(40)
+	assert.False(t, s.View().Silent)
+	assert.Equal(t, leader.Pairs(), s.Pairs())
+}

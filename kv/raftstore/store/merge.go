@@ -1,0 +1,166 @@
+// The store's part of a region merge. kv/raftstore/replica/merge.go has the protocol, and what can go wrong.
+//
+//	MergeRegion ──► source: PrepareMerge applied, on every store
+//	                   │
+//	                   │ advanceMerge, on every store, after each turn of the source's peer
+//	                   ├──► the target's peer here leads: it proposes CommitMerge
+//	                   └──► the target has passed the epoch without this source: the source's leader proposes RollbackMerge
+//
+//	target: CommitMerge applied ──► removeMerged: the source's peer ends
+//	                                  └─► sync of the data ──► gcLogs: its log is removed
+//
+// The leaders of source and target may be on different stores: the source's peer on the store of the target's leader makes sure
+// that the merge is committed.
+//
+// Until the merge is durable in the data store, a crash may bring the source back, with its log. The target then applies
+// CommitMerge again, so its log must still have that entry: the target accepts no snapshot until the merge is durable
+// (checkDurable), and compacts its log only below what is durable.
+//
+// A store that was away during the merge may get a snapshot of the target instead of CommitMerge. In the turn that accepts it, the
+// source's peer is destroyed. A crash may undo the destruction, but not the accepted snapshot, whose region names the source
+// (Region.Merged). So the peer is destroyed again after the restart, before the snapshot is installed.
+
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+)
+
+// merge proposes to merge a region into its neighbour, using the neighbour's state as applied on this store.
+func (s *Store) merge(p *peer, e *MergeRegion) error {
+	if err := p.CheckLeader(&e.RequestContext); err != nil {
+		return err
+	}
+	target := s.byRegion[e.Target]
+	if target == nil || !target.Initialized() {
+		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, e.Target)
+	}
+	if err := target.CheckMerging(); err != nil { // if that merge is committed, this one could never end
+		return err
+	}
+	into := target.Region()
+	return p.Merge(e.ID, &into)
+}
+
+// advanceMerges takes the next step of all merges whose peers had work in this turn. Ticks give them work.
+func (s *Store) advanceMerges() {
+	for _, p := range s.turn.processed {
+		s.resumeMerge(p)
+		if p.Merging() == nil {
+			continue
+		}
+		if err := s.advanceMerge(p); err != nil {
+			s.fail(err)
+		}
+	}
+}
+
+// advanceMerge takes the next step of the merge for which p, the source, is frozen (Merging). Every store calls it after each turn of p.
+// The step depends on what this store knows about the target, from its peer (byRegion) or its tombstone (lastRegion):
+//
+//   - The target's peer has the epoch for which the merge was prepared: it proposes the merge (Replica.CommitMerge). It may hibernate
+//     (wake), and needs a turn for the proposal (enqueueReady).
+//   - The target has a newer epoch, and the source is not among its Merged: the merge can never be committed (Replica.RollbackMerge).
+//   - The target has no peer here, and no newer epoch is known: only another store can decide (Replica.PassLeadership).
+//   - Otherwise the source waits: the target's peer lags, or the merge is committed.
+//
+// The three methods do nothing on a follower, and may be called again. finishTurn queues p if they give it work. Errors are those
+// of lastRegion.
+func (s *Store) advanceMerge(p *peer) error {
+	m := p.Merging()
+	target := s.byRegion[m.Target]
+	if target != nil && target.Region().Epoch == m.TargetEpoch {
+		s.wake(target)
+		target.CommitMerge(p.Replica)
+		s.enqueueReady(target)
+		return nil
+	}
+	current, err := s.lastRegion(m.Target)
+	switch outdated := m.TargetEpoch.OlderThan(current.Epoch); {
+	case err != nil:
+		return err
+	case outdated && !slices.Contains(current.Merged, p.RegionID()):
+		p.RollbackMerge()
+	case target == nil && !outdated:
+		p.PassLeadership() // the target has left this store, and only others know what has become of it
+	}
+	return nil
+}
+
+// resumeMerge queues the source for which the target p waits, and then p. If the source has nothing to do yet, a later tick tries
+// again.
+//
+// The source's peer may have been destroyed too early (unknownRegion), because the target had changed much since. Then the target's peer
+// will never have the data, and is destroyed, too.
+func (s *Store) resumeMerge(p *peer) {
+	id := p.AwaitedSource()
+	switch source := s.byRegion[id]; {
+	case id == 0:
+	case source == nil && s.tombstones[id] != 0:
+		s.removeStale(p)
+	case source != nil && source.HasReady():
+		s.enqueue(source)
+		s.enqueue(p)
+	}
+}
+
+// lastRegion returns a region as this store knew it last: by its peer, or by the tombstone of its peer. It is the zero Region if the
+// store never had one.
+func (s *Store) lastRegion(id uint64) (region.Region, error) {
+	if p := s.byRegion[id]; p != nil {
+		return p.Region(), nil
+	}
+	data, err := s.cfg.Data.Snapshot()
+	if err != nil {
+		return region.Region{}, err
+	}
+	defer data.Close()
+	rec, _, err := replica.ReadRecord(data, id)
+	return rec.Region, err
+}
+
+// removeMerged removes the peers of the regions that were merged into the region of p. Either p has taken over their data in this turn
+// (Ended), or it has accepted a snapshot that replaces them. In the second case their data is deleted before the snapshot is
+// installed.
+func (s *Store) removeMerged(p *peer, w *replica.Work) {
+	for _, id := range p.Region().Merged {
+		source := s.byRegion[id]
+		if source == nil {
+			continue
+		}
+		if !source.Ended() {
+			w.Installs = slices.DeleteFunc(w.Installs, func(in replica.Install) bool { return in.RegionID == id })
+			s.destroyPeer(source, w)
+			continue
+		}
+		s.remove(source)
+		s.tombstones[id] = source.Peer().ID
+		s.destroyed = append(s.destroyed, destroyedPeer{regionID: id})
+		s.unsynced = append(s.unsynced, unsyncedChange{regionID: p.RegionID(), token: s.syncing.token})
+	}
+}
+
+// checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into its region: one of them is
+// installing a snapshot, or a split or merge on this store is not durable yet, so a crash could undo it.
+func (s *Store) checkMerged(header *snapshot.Header) error {
+	for _, id := range header.Region.Merged {
+		source := s.byRegion[id]
+		switch {
+		case source == nil:
+		case source.SnapshotFile() != "":
+			return refusal(replica.Installing, fmt.Errorf("region %d, which was merged into it", id))
+		case len(s.unsynced) > 0:
+			for i := range s.unsynced {
+				s.unsynced[i].wanted = true
+			}
+			return refusal(replica.SplitPending, errors.New("the last split or merge is not durable"))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+// Region merges: cancellation, and stores that miss a merge. labs/tests/3bc tests the protocol.
+
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+)
+
+// newMergeCluster returns a cluster of regions 1 ["", "b") and 2 ["b", end), with one pair each, led by store 1. If options asks
+// for more regions, they divide the keys from "b" on.
+func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *storetest.Store) {
+	options.Regions = max(options.Regions, 2)
+	c := storetest.New(t, options)
+	leader := c.Elect(1)
+	leader.MustPut("a", "1")
+	leader.MustPut("b", "2")
+	c.Tick(1)
+	return c, leader
+}
+
+// dropTarget loses the messages of region 2, so that it can't commit anything.
+func dropTarget(m *replica.Message) storetest.Delivery {
+	if m.RegionID == 2 {
+		return storetest.Drop
+	}
+	return storetest.Deliver
+}
+
+func TestMergeIntoUnknownRegionIsRefused(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{})
+	merge := leader.Merge(1, 9)
+	c.Run()
+	assert.ErrorIs(t, merge.Err(), store.ErrBadMerge)
+}
+
+// The target would be gone before it could take over another region.
+func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	leader := c.Elect(1)
+	c.Tick(1)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 3 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	first := leader.Merge(2, 3)
+	c.Run()
+	c.MustWait(first, "region 3 has no quorum")
+	second := leader.Merge(1, 2)
+	c.Run()
+	assert.ErrorAs(t, second.Err(), new(*region.BusyError))
+	c.Heal()
+	c.Tick(2)
+	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["b", end)`}, ranges(leader))
+}
+
+// The target may take a long time to commit the merge.
+func TestCancelledMergeIsAnsweredAtOnce(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{})
+	c.Network = dropTarget
+	merge := leader.Merge(1, 2)
+	c.Run()
+	c.MustWait(merge, "region 2 has no quorum")
+	leader.Cancel(merge)
+	c.Run()
+	assert.ErrorAs(t, merge.Err(), new(*region.UndeterminedError))
+}
+
+// The target compacts CommitMerge out of its log before store 3 has received it.
+func TestSnapshotReplacesMerge(t *testing.T) {
+	for _, splitAgain := range []bool{false, true} {
+		for _, keep := range storetest.Keeps {
+			c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})
+			late := c.Store(3)
+			c.Isolate(late)
+			c.MustSucceed(leader.Merge(1, 2))
+			if splitAgain {
+				c.MustSucceed(leader.Split(2, "b"))
+			}
+			for range 60 {
+				leader.MustPut("a", "3")
+				leader.MustPut("c", "3")
+			}
+			c.Tick(3)
+			c.Heal()
+			c.Tick(2)
+			late.Restart(keep)
+			c.Tick(20)
+			assert.NotZero(t, leader.Core.Stats().SnapshotsSent)
+			requireWhole(t, c)
+		}
+	}
+}
+
+// Store 3 misses a merge, and then a split that gives the source's keys to another region.
+func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
+	late := c.Store(3)
+	c.Isolate(late)
+	c.MustSucceed(leader.Merge(2, 1))
+	c.MustSucceed(leader.Split(1, "b"))
+	c.Tick(120)
+	require.True(t, late.View(2).Silent)
+	late.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{leader.View(4).Region}})
+	c.Heal()
+	c.Tick(20)
+	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["c", end)`, 4: `["b", "c")`}, ranges(late))
+	assert.Equal(t, "default: a=1 b=2", late.Pairs())
+}
+
+// A crash between any two effects while a snapshot of the target replaces the source.
+func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
+	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})
+		c.Isolate(c.Store(3))
+		c.MustSucceed(leader.Merge(1, 2))
+		for range 60 {
+			leader.MustPut("a", "1")
+		}
+		c.Tick(3)
+		return c, c.Store(3)
+	}, func(c *storetest.Cluster, s *storetest.Store) {
+		c.Heal()
+		c.Tick(5)
+	}, func(c *storetest.Cluster, s *storetest.Store) {
+		c.Tick(60)
+		requireWhole(t, c)
+		require.Equal(t, "1", s.Get("a"))
+	})
+}

@@ -1,0 +1,171 @@
+// Open: what log and data store know about each region, and whether the two fit together.
+
+package store
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+)
+
+// Open opens a store from its disks, without writing. Everything that was acknowledged is there: entries that the data store
+// lacks are applied again, and accepted snapshots are installed. Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt,
+// those of the engine. The text names the region.
+func Open(cfg Config) (*Store, error) {
+	if cfg.TickInterval == 0 {
+		cfg.TickInterval = 100 * time.Millisecond
+	}
+	if cfg.Raft.ElectionTicks == 0 {
+		cfg.Raft.ElectionTicks = 10
+	}
+	if cfg.StoreHeartbeatTicks == 0 {
+		cfg.StoreHeartbeatTicks = max(1, cfg.Raft.HeartbeatTicks)
+	}
+	s := &Store{
+		cfg: cfg, nextTick: cfg.TickInterval,
+		byRegion: map[uint64]*peer{}, tombstones: map[uint64]uint64{},
+	}
+	if cfg.HibernateTicks > 0 {
+		s.incarnation = cfg.Rand.Uint64() | 1
+	}
+	limits := cfg.Limits.WithDefaults()
+	s.shared = replica.Config{
+		ClusterID: cfg.ClusterID, StoreID: cfg.StoreID, Log: cfg.Log, Data: cfg.Data, Rand: cfg.Rand, AsyncApply: cfg.AsyncApply,
+		TickInterval: cfg.TickInterval, Raft: cfg.Raft, Limits: limits, HibernateTicks: cfg.HibernateTicks, Outgoing: replica.NewOutgoingSnapshots(limits.MaxSnapshots),
+	}
+	s.shared.Peer = func(id uint64) *replica.Replica {
+		if p := s.byRegion[id]; p != nil {
+			return p.Replica
+		}
+		return nil
+	}
+	if err := s.openRegions(); err != nil {
+		return nil, fmt.Errorf("opening store %d: %w", cfg.StoreID, err)
+	}
+	return s, nil
+}
+
+// openRegions opens all regions that the log or the data store has.
+func (s *Store) openRegions() error {
+	data, err := s.cfg.Data.Snapshot()
+	if err != nil {
+		return err
+	}
+	defer data.Close()
+	logged, err := s.cfg.Log.Regions()
+	if err != nil {
+		return err
+	}
+	recorded, err := replica.RecordedRegions(data)
+	if err != nil {
+		return err
+	}
+	ids := slices.Concat(logged, recorded)
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if err := s.openRegion(data, id); err != nil {
+			return err
+		}
+	}
+	return s.checkWaiting()
+}
+
+// openRegion opens one region. Its state follows from the record in the data store and from the log:
+//
+//	record      log              state
+//	none        with a snapshot  a new peer whose first snapshot must be installed, or a region that waits for its split (checkWaiting)
+//	none        empty            a peer that waits for its first snapshot; the next message creates it again (createPeer)
+//	none        entries          a region that waits until its split is applied again. If no split can come, corrupt: the data is lost
+//	a peer      none             corrupt: the log is lost
+//	a peer      some             a peer
+//	tombstone   none             a destroyed peer
+//	tombstone   some             a destroyed peer whose log must be removed, unless the log has a snapshot for a later peer
+func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
+	state, logged, err := s.cfg.Log.State(id)
+	if err != nil {
+		return err
+	}
+	rec, recorded, err := replica.ReadRecord(data, id)
+	if err != nil {
+		return err
+	}
+	if rec.Tombstone {
+		s.tombstones[id] = rec.Peer.ID
+	}
+	toInstall, err := installs(&state, &rec)
+	if err != nil {
+		return fmt.Errorf("region %d: recorded snapshot: %w", id, err)
+	}
+	switch alive := recorded && !rec.Tombstone; {
+	case alive && !logged:
+		return fmt.Errorf("%w: region %d has data but no log: the log directory was lost or belongs to another store",
+			ErrCorrupt, id)
+	case alive:
+		return s.openPeer(data, rec)
+	case toInstall && recorded:
+		return s.opened(replica.OpenInstalling(&s.shared, id, state))
+	case recorded && logged && state.Last != (raftlog.Position{}):
+		s.destroyed = append(s.destroyed, destroyedPeer{regionID: id})
+	case !recorded && state.Last != (raftlog.Position{}):
+		s.waiting = append(s.waiting, waitingRegion{id: id, state: state})
+	}
+	return nil
+}
+
+// installs reports whether the log has a snapshot to install. A snapshot for a peer that has since been removed does not count: a
+// crash may have undone the clearing of the install record and the removal of the log.
+func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
+	if state.Install == nil || !rec.Tombstone {
+		return state.Install != nil, nil
+	}
+	header, err := snapshot.DecodeHeader(state.Install.Header)
+	return header.To.ID > rec.Peer.ID, err
+}
+
+func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
+	applied, ok, err := replica.ReadApplied(data, rec.Region.ID)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		return fmt.Errorf("%w: region %d has no applied position", ErrCorrupt, rec.Region.ID)
+	}
+	return s.opened(replica.Open(&s.shared, rec, applied))
+}
+
+func (s *Store) opened(r *replica.Replica, err error) error {
+	if err != nil {
+		return err
+	}
+	if r.Peer().StoreID != s.cfg.StoreID {
+		return fmt.Errorf("%w: region %d belongs to store %d, this is store %d: start it with the id it had before",
+			ErrCorrupt, r.RegionID(), r.Peer().StoreID, s.cfg.StoreID)
+	}
+	p := s.add(r)
+	if r.IsOnlyVoter() {
+		p.Campaign() // no other peer can lead
+	}
+	return nil
+}
+
+// SnapshotFiles returns the files of accepted snapshots that are not installed yet. All other snapshot files found at the start
+// are left over from a crash; the driver deletes them.
+func (s *Store) SnapshotFiles() []string {
+	var names []string
+	for _, p := range s.peers {
+		if name := p.SnapshotFile(); name != "" {
+			names = append(names, name)
+		}
+	}
+	for _, w := range s.waiting {
+		if w.state.Install != nil {
+			names = append(names, w.state.Install.File)
+		}
+	}
+	return names
+}

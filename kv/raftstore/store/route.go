@@ -1,0 +1,261 @@
+// Routing: which peer handles an event.
+
+package store
+
+import (
+	"errors"
+	"fmt"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// route passes an event to its handler.
+func (s *Store) route(e Event) {
+	switch e := e.(type) {
+	case Write:
+		s.write(&e)
+	case Read:
+		s.read(&e)
+	case Cancel:
+		s.cancel(&e)
+	case Receive:
+		s.receive(e.Message)
+	case SnapshotReceived:
+		if !s.delaySnapshot(&e) {
+			s.receiveSnapshot(&e)
+		}
+	case StreamEnded:
+		s.streamEnded(&e)
+	case Unreachable:
+		s.unreachable(e.StoreID)
+	case InstallEnded:
+		s.installEnded(&e)
+	case DataSynced:
+		s.dataSynced(e.Token)
+		s.changesSynced(e.Token)
+	case Applied:
+		s.applied()
+	case LogSynced:
+		s.logSynced()
+	case TransferLeader:
+		s.transferLeader(&e)
+	case ChangePeer:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ChangePeer(e.ID, &e.RequestContext, e.Type, e.Peer) })
+	case ReplaceVoter:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ReplaceVoter(e.ID, &e.RequestContext, e.Voter, e.Learner) })
+	case CheckConsistency:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.CheckConsistency(e.ID, &e.RequestContext) })
+	case SplitRegion:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
+	case Used:
+		if p := s.byRegion[e.RegionID]; p != nil {
+			s.wake(p)
+		}
+	case MergeRegion:
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.merge(p, &e) })
+	case CurrentRegion:
+		s.currentRegion(&e.Region)
+	case UnknownRegion:
+		s.unknownRegion(&e)
+	case Stop:
+		s.stopping = true
+	}
+}
+
+// find returns the peer that a request is for. Errors: ClusterError if the request names another cluster,
+// region.StoreNotMatchError if it names another store, region.NotFoundError if this store has no peer of the region,
+// region.NotLeaderError if that peer does not run yet (isPending), and region.BusyError if the region is being merged into
+// another one.
+func (s *Store) find(rc *RequestContext) (*peer, error) {
+	switch p := s.byRegion[rc.RegionID]; {
+	case rc.ClusterID != 0 && rc.ClusterID != s.cfg.ClusterID:
+		return nil, &ClusterError{Requested: rc.ClusterID, Actual: s.cfg.ClusterID}
+	case rc.StoreID != 0 && rc.StoreID != s.cfg.StoreID:
+		return nil, &region.StoreNotMatchError{Requested: rc.StoreID, Actual: s.cfg.StoreID}
+	case p == nil && s.isPending(rc.RegionID):
+		return nil, &region.NotLeaderError{RegionID: rc.RegionID}
+	case p == nil:
+		return nil, &region.NotFoundError{RegionID: rc.RegionID}
+	default:
+		s.wake(p)
+		return p, p.CheckMerging()
+	}
+}
+
+func (s *Store) answer(id uint64, err error) {
+	s.answers = append(s.answers, replica.Answer{ID: id, Err: err})
+}
+
+func (s *Store) write(e *Write) {
+	p, err := s.find(&e.RequestContext)
+	if err != nil {
+		s.answer(e.ID, err)
+		return
+	}
+	done, err := p.Propose(e.ID, &e.RequestContext, e.Term, e.Batch)
+	if err != nil || done {
+		s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
+		return
+	}
+	s.stats.Proposals++
+	s.enqueue(p)
+	s.limitLogs(e.Batch.Size())
+}
+
+func (s *Store) read(e *Read) {
+	p, err := s.find(&e.RequestContext)
+	if err == nil && e.AnyReplica {
+		err = p.ReplicaRead(e.ID, &e.RequestContext)
+	} else if err == nil {
+		err = p.Read(e.ID, &e.RequestContext)
+	}
+	if err != nil {
+		s.answers = append(s.answers, replica.Answer{ID: e.ID, Read: true, Err: s.nameNeighbours(err, e.Epoch.Version+1)})
+		return
+	}
+	s.stats.Reads++
+	s.enqueue(p)
+}
+
+func (s *Store) transferLeader(e *TransferLeader) {
+	p, err := s.find(&e.RequestContext)
+	if err == nil {
+		s.enqueue(p)
+		err = p.TransferLeader(&e.RequestContext, e.To)
+	}
+	s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
+}
+
+// proposeAdmin lets the peer that a request is for propose an admin command, and answers the request if that fails.
+func (s *Store) proposeAdmin(id uint64, rc *RequestContext, propose func(p *peer) error) {
+	p, err := s.find(rc)
+	if err == nil {
+		s.enqueue(p)
+		err = propose(p)
+	}
+	if err != nil {
+		s.answer(id, s.nameNeighbours(err, rc.Epoch.Version+1))
+	}
+}
+
+func (s *Store) cancel(e *Cancel) {
+	p := s.byRegion[e.RegionID]
+	if p == nil {
+		return
+	}
+	if p.Cancel(e.ID) {
+		s.answers = append(s.answers, replica.Answer{ID: e.ID, Read: true, Err: ErrCancelled})
+	}
+	s.enqueue(p)
+}
+
+// receive passes a message to its peer, which it may create.
+func (s *Store) receive(msg *replica.Message) {
+	s.stats.MessagesReceived++
+	if msg.IsStoreHeartbeat() && msg.To.StoreID == s.cfg.StoreID {
+		s.heardFrom(msg)
+		return
+	}
+	p, err := s.targetPeer(msg)
+	if err == nil {
+		if !p.awake && p.Wakes(msg) {
+			s.wake(p)
+		}
+		s.enqueue(p)
+		err = p.Step(msg)
+	}
+	if err != nil {
+		if replica.IsRefused(err, replica.SplitPending) {
+			s.keepEarlyVote(msg)
+		}
+		s.countRefusal(err)
+		return
+	}
+	if p.awake && p.CanFollow(msg) {
+		s.hibernateFollower(p, msg)
+	}
+}
+
+// countRefusal counts a RefusedError by its reason and returns true. Any other error means that the store can't read its own
+// disk, and stops it.
+func (s *Store) countRefusal(err error) (refused bool) {
+	var refusal *replica.RefusedError
+	if errors.As(err, &refusal) {
+		s.stats.Refused[refusal.Reason]++
+		return true
+	}
+	if err != nil {
+		s.fail(err)
+	}
+	return err != nil
+}
+
+// receiveSnapshot passes a snapshot to its peer, which it may create. The file of a refused snapshot is deleted.
+func (s *Store) receiveSnapshot(e *SnapshotReceived) {
+	if s.countRefusal(s.offerSnapshot(&e.Header, e.File)) {
+		s.turn.discard(e.File)
+	}
+}
+
+func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
+	if header.ClusterID != s.cfg.ClusterID {
+		return refusal(replica.OtherCluster, fmt.Errorf("cluster %d", header.ClusterID))
+	}
+	if err := s.checkDurable(header.RegionID); err != nil {
+		return err
+	}
+	if err := s.checkMerged(header); err != nil {
+		return err
+	}
+	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, header.Region.Merged...); found {
+		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
+	}
+	p, err := s.targetPeer(&replica.Message{RegionID: header.RegionID, From: header.From, To: header.To,
+		Epoch: header.Region.Epoch, Range: &header.Region.Range, Raft: raft.Message{Type: raft.MsgSnap}})
+	if err != nil {
+		return err
+	}
+	s.wake(p)
+	s.enqueue(p)
+	return p.ReceiveSnapshot(header, file)
+}
+
+func (s *Store) streamEnded(e *StreamEnded) {
+	regionID, to, ok := s.shared.Outgoing.End(e.ID)
+	if p := s.byRegion[regionID]; ok && p != nil {
+		p.SnapshotSent(to, e.OK)
+		s.enqueue(p)
+	}
+}
+
+func (s *Store) unreachable(storeID uint64) {
+	for _, p := range s.awake {
+		p.Unreachable(storeID)
+		s.enqueue(p)
+	}
+}
+
+func (s *Store) installEnded(e *InstallEnded) {
+	if e.Err != nil {
+		s.fail(fmt.Errorf("installing a snapshot of region %d from file %q: %w", e.RegionID, e.File, e.Err))
+		return
+	}
+	if p := s.byRegion[e.RegionID]; p != nil && p.Installed(e.File) {
+		s.enqueue(p)
+	}
+}
+
+// rejectEvent answers a request to a store that has stopped.
+func (s *Store) rejectEvent(e Event) {
+	if id, _, ok := RequestOf(e); ok {
+		_, read := e.(Read)
+		s.answers = append(s.answers, replica.Answer{ID: id, Read: read, Err: &region.BusyError{Reason: "it is stopping"}})
+	}
+	switch e.(type) {
+	case Receive, SnapshotReceived:
+		s.stats.Refused[replica.Stopped]++
+	}
+}

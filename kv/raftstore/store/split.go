@@ -1,0 +1,339 @@
+// The store's part of a region split: the peers of the new regions.
+//
+//	the split is applied ──► WriteLog: the logs of the new regions, synced
+//	                     ──► WriteData: the records of all regions, not synced
+//	                     ──► Done: the new peers run, and campaign on the store that led the old region
+//
+// A store may lag behind, and get messages for a new region before it has applied the split. It refuses them (SplitPending), so the
+// new region's leader sends no snapshot. It keeps the vote requests and handles them after the split, so the new region elects its
+// leader without waiting for an election timeout.
+//
+// A crash may lose the record of a new region, but not its log, which may have votes and entries by then. The log of the old region
+// still has the split, because it is compacted only below what is durable. So the new region waits (waitingRegion) until the old one
+// has applied the split again, and continues with its log. Meanwhile nothing may replace that part of the old region's log: this
+// store accepts no snapshot and destroys no peer.
+
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// waitingRegion is a region that had a log but no record when the store was opened.
+type waitingRegion struct {
+	id    uint64
+	state raftlog.State
+}
+
+// unsyncedChange is a split or merge that may not be durable in the data store yet. Until it is, the region accepts no snapshot: that
+// would replace the log entry with the change, and a crash could lose regions.
+type unsyncedChange struct {
+	regionID uint64 // that was split, or the target of the merge
+	token    uint64 // of the last sync of the data store that started before it; a later one makes it durable
+	wanted   bool   // a snapshot has come for the region, so a sync must start
+}
+
+// split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id of a new one.
+func (s *Store) split(p *peer, e *SplitRegion) error {
+	if err := p.CheckLeader(&e.RequestContext); err != nil {
+		return err
+	}
+	for i := range e.Regions {
+		id := e.Regions[i].ID
+		if s.byRegion[id] != nil || s.tombstones[id] != 0 || s.isPending(id) {
+			return fmt.Errorf("%w: region %d exists already", ErrBadSplit, id)
+		}
+	}
+	return p.Split(e.ID, e.Regions)
+}
+
+// isPending reports whether the region has a peer on this store that does not run yet: the current turn creates it, or it waits for
+// its split to be applied again.
+func (s *Store) isPending(regionID uint64) bool {
+	return slices.ContainsFunc(s.created, func(c replica.NewRegion) bool { return c.Record.Region.ID == regionID }) ||
+		slices.ContainsFunc(s.waiting, func(w waitingRegion) bool { return w.id == regionID })
+}
+
+// addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the turn's write (createLog), and publishes
+// the regions (Work.Views).
+func (s *Store) addCreated(w *replica.Work) error {
+	s.created = w.Created
+	for i := range w.Created {
+		c := &w.Created[i]
+		term, err := s.createLog(c.Record.Region.ID, w)
+		if err != nil {
+			return err
+		}
+		s.unsynced = append(s.unsynced, unsyncedChange{regionID: c.From, token: s.syncing.token})
+		start := replica.InitialPosition
+		w.Views = append(w.Views, replica.View{Region: c.Record.Region, Peer: c.Record.Peer, Term: max(start.Term, term),
+			Applied: start, Truncated: start, Last: start.Index})
+	}
+	return nil
+}
+
+// createLog makes sure that a region which this turn's splits create has a log on this store once the turn's write (Work.Log) is
+// durable. A new log starts at replica.InitialPosition, and the entry there is committed. Its term is 0, because this peer has promised
+// nothing: with a term, it might have promised a lease, and couldn't campaign at once. A write that creates a log must be synced
+// (Work.Durability), because the region's record follows it.
+//
+// The store may already have something of the region:
+//
+//   - The log from before a crash that lost the region's record. Its Last is not zero. It stays as it is, even without entries: other
+//     peers rely on its vote.
+//   - The log of a peer without data, which a message has created before this store had the old region. Its Last is zero. The new log
+//     gets its term and vote. If that peer runs, the log on disk may not have them yet (Replica.HardState), and it is removed from the
+//     store.
+//   - A destroyed peer whose log was to be removed (destroyed). Its log is kept instead, because the new peer needs it.
+//
+// It returns the term that the region has on this store; 0 if there is none. Errors: ErrCorrupt if the region's peer has data already;
+// those of the log.
+func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
+	state, _, err := s.cfg.Log.State(regionID)
+	if err != nil {
+		return 0, err
+	}
+	hard := state.Hard
+	if p := s.byRegion[regionID]; p != nil {
+		if p.Initialized() {
+			return 0, fmt.Errorf("%w: a split creates region %d, which exists", ErrCorrupt, regionID)
+		}
+		hard = p.HardState()
+		s.remove(p)
+	}
+	s.destroyed = slices.DeleteFunc(s.destroyed, func(d destroyedPeer) bool { return d.regionID == regionID })
+	if state.Last == (raftlog.Position{}) {
+		start := replica.InitialPosition
+		w.Log.Create(regionID, start, raft.HardState{Term: hard.Term, Vote: hard.Vote, Commit: start.Index})
+		w.Durability = engine.Synced
+	}
+	return hard.Term, nil
+}
+
+// runCreated runs the peers of the regions that the last turn has created (runPeer).
+func (s *Store) runCreated() {
+	created := s.created
+	s.created = nil
+	for i := range created {
+		if err := s.runPeer(&created[i]); err != nil {
+			s.fail(err)
+			return
+		}
+		s.waiting = slices.DeleteFunc(s.waiting, func(w waitingRegion) bool { return w.id == created[i].Record.Region.ID })
+	}
+	if err := s.checkWaiting(); err != nil {
+		s.fail(err)
+	}
+}
+
+// runPeer adds the peer of a region that the last turn has created to the store. Its record and its log are written, so it is opened as
+// after a restart. Without waiting for an election timeout
+//
+//   - it campaigns, if this store is to lead the region (NewRegion.Campaign);
+//   - it handles the vote requests that came too early (stepEarlyVotes).
+//
+// The region may have removed this very peer before the split was applied here (tombstones). Then the peer knows that it was removed,
+// and does neither. Errors are those of replica.Open.
+func (s *Store) runPeer(c *replica.NewRegion) error {
+	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
+	if err != nil {
+		return err
+	}
+	p := s.add(r)
+	if p.Peer().ID <= s.tombstones[p.RegionID()] {
+		p.MarkRemoved()
+		return nil
+	}
+	if c.Campaign {
+		p.Campaign()
+	}
+	s.stepEarlyVotes(p)
+	return nil
+}
+
+// checkWaiting runs the waiting regions that have a snapshot to install as soon as no other region holds their keys. No split will
+// create them here: the old region has also received a snapshot, and so skipped the split.
+//
+// It returns ErrCorrupt if regions wait although no peer has to apply entries again: then the data was lost.
+func (s *Store) checkWaiting() error {
+	if len(s.waiting) == 0 {
+		return nil
+	}
+	waiting := s.waiting
+	s.waiting = nil
+	for _, w := range waiting {
+		if run, err := s.runInstalling(&w); err != nil {
+			return err
+		} else if !run {
+			s.waiting = append(s.waiting, w)
+		}
+	}
+	if len(s.waiting) > 0 && !slices.ContainsFunc(s.peers, func(p *peer) bool { return p.Replaying() }) {
+		return fmt.Errorf("%w: region %d has a log but no data: the data directory was lost or belongs to another store",
+			ErrCorrupt, s.waiting[0].id)
+	}
+	return nil
+}
+
+// runInstalling runs a waiting region if it has a snapshot to install and no other region holds its keys.
+func (s *Store) runInstalling(w *waitingRegion) (run bool, err error) {
+	if w.state.Install == nil {
+		return false, nil
+	}
+	header, err := snapshot.DecodeHeader(w.state.Install.Header)
+	if err != nil {
+		return false, fmt.Errorf("region %d: recorded snapshot: %w", w.id, err)
+	}
+	if _, found := s.overlappingRegion(w.id, header.Region.Range, header.Region.Merged...); found {
+		return false, nil
+	}
+	return true, s.opened(replica.OpenInstalling(&s.shared, w.id, w.state))
+}
+
+// changesSynced handles the end of a sync of the data store: earlier splits and merges are durable.
+func (s *Store) changesSynced(token uint64) {
+	s.unsynced = slices.DeleteFunc(s.unsynced, func(a unsyncedChange) bool { return a.token < token })
+}
+
+// checkDurable returns a RefusedError with the reason SplitPending if a snapshot for a region could replace a split or merge
+// that a crash would have to apply again. Then a sync of the data store starts, and a later snapshot will be accepted.
+func (s *Store) checkDurable(regionID uint64) error {
+	if len(s.waiting) > 0 {
+		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
+	}
+	var err error
+	for i := range s.unsynced {
+		if a := &s.unsynced[i]; a.regionID == regionID {
+			a.wanted = true
+			err = refusal(replica.SplitPending, errors.New("the last split or merge is not durable"))
+		}
+	}
+	return err
+}
+
+// maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
+const maxEarlyVotes = 16
+
+// keepEarlyVote keeps a vote request, or a pre-vote request, that was refused because a split is pending, for the region's future peer
+// (stepEarlyVotes). Of all regions together, the newest maxEarlyVotes stay. Other messages are not kept, because a leader repeats them.
+func (s *Store) keepEarlyVote(msg *replica.Message) {
+	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
+		return
+	}
+	if len(s.earlyVotes) == maxEarlyVotes {
+		s.earlyVotes = slices.Delete(s.earlyVotes, 0, 1)
+	}
+	s.earlyVotes = append(s.earlyVotes, *msg)
+}
+
+// stepEarlyVotes passes the kept vote requests to their peer.
+func (s *Store) stepEarlyVotes(p *peer) {
+	others := s.earlyVotes[:0]
+	for _, msg := range s.earlyVotes {
+		if msg.RegionID != p.RegionID() {
+			others = append(others, msg)
+			continue
+		}
+		s.countRefusal(p.Step(&msg))
+	}
+	s.earlyVotes = others
+}
+
+// checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create the peer that a message is for: the
+// peer exists but does not run yet (isPending), or another region still holds keys of its region. Otherwise there would be a peer
+// without data, whose leader sends it snapshots that this store has to refuse.
+func (s *Store) checkSplitPending(msg *replica.Message) error {
+	if s.isPending(msg.RegionID) {
+		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
+	}
+	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found {
+		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
+	}
+	return nil
+}
+
+// overlappingRegion returns another region that holds keys of a range on this store, except for merged ones. A destroyed peer holds its
+// keys until their deletion is durable: a crash may restore it, and then it deletes them once more.
+func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
+	for _, p := range s.peers {
+		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {
+			return p.RegionID(), true
+		}
+	}
+	for i := range s.created {
+		if r := &s.created[i].Record.Region; r.ID != regionID && r.Range.Overlaps(keys) {
+			return r.ID, true
+		}
+	}
+	for i := range s.destroyed {
+		if d := &s.destroyed[i]; !d.durable && len(d.region.Peers) > 0 && d.region.Range.Overlaps(keys) {
+			return d.regionID, true
+		}
+	}
+	return 0, false
+}
+
+// maxCurrent bounds the regions that an EpochNotMatchError names.
+const maxCurrent = 16
+
+// nameNeighbours extends an EpochNotMatchError that names only the remainder of a split region: it adds the regions that were
+// split off. So the client needs no scheduler to route its request again.
+//
+// A split gives all its regions the same Version, and a Version never decreases. So it adds the regions of this store that follow
+// the named region without a gap, as long as their Version is at least version. version is the first Version that the client
+// didn't know; 0 means the Version of the named region. Other errors are returned unchanged.
+func (s *Store) nameNeighbours(err error, version uint64) error {
+	if err == nil {
+		return nil
+	}
+	var mismatch *region.EpochNotMatchError
+	if !errors.As(err, &mismatch) || len(mismatch.Current) != 1 {
+		return err
+	}
+	first := mismatch.Current[0]
+	if version == 0 {
+		version = first.Epoch.Version
+	}
+	if first.Epoch.Version < version {
+		return err // only its peers have changed
+	}
+	current := []region.Region{first}
+	following := s.regionsFrom(first.Range.End, version)
+	for _, next := range following {
+		end := current[len(current)-1].Range.End
+		if len(end) == 0 || !bytes.Equal(next.Range.Start, end) || len(current) == maxCurrent {
+			break
+		}
+		current = append(current, next)
+	}
+	return &region.EpochNotMatchError{Current: current}
+}
+
+// regionsFrom returns the regions of this store that start at a key or after it and whose Version is at least version, in the
+// order of their keys.
+func (s *Store) regionsFrom(key []byte, version uint64) []region.Region {
+	var found []region.Region
+	add := func(r region.Region) {
+		if len(r.Peers) > 0 && r.Epoch.Version >= version && bytes.Compare(r.Range.Start, key) >= 0 {
+			found = append(found, r)
+		}
+	}
+	for _, p := range s.peers {
+		add(p.Region())
+	}
+	for i := range s.created {
+		add(s.created[i].Record.Region)
+	}
+	slices.SortFunc(found, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
+	return found
+}

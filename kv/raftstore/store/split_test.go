@@ -1,0 +1,518 @@
+// Region splits: what all stores agree on, what a crash may interrupt, and what may happen between the stores meanwhile.
+
+package store_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// putAlphabet puts the keys a to z.
+func putAlphabet(s *storetest.Store) {
+	s.Cluster.T.Helper()
+	for key := 'a'; key <= 'z'; key++ {
+		s.MustPut(string(key), "1")
+	}
+}
+
+// ranges returns the range of each of the store's regions, as it has published them.
+func ranges(s *storetest.Store) map[uint64]string {
+	all := map[uint64]string{}
+	for id, v := range s.Views {
+		if !v.Removed {
+			all[id] = v.Region.Range.String()
+		}
+	}
+	return all
+}
+
+func TestSplitCreatesRegionsOnAllStores(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	putAlphabet(leader)
+	c.MustSucceed(leader.Split(1, "g", "p"))
+	for _, s := range c.Stores {
+		assert.Equal(t, map[uint64]string{1: `["", "g")`, 2: `["g", "p")`, 3: `["p", end)`}, ranges(s))
+		assert.Equal(t, leader.Pairs(), s.Pairs())
+		for id := range uint64(3) {
+			v := s.View(id + 1)
+			assert.Equal(t, region.Epoch{ConfVer: 1, Version: 3}, v.Region.Epoch)
+			assert.Equal(t, storetest.Peer(id+1, s.ID), v.Peer)
+		}
+	}
+	for _, key := range []string{"a", "g", "p"} {
+		leader.MustPut(key, "2")
+	}
+	c.Tick(2)
+	assert.Equal(t, "2", c.Store(3).Get("p"))
+}
+
+func TestBadSplitsAreRefused(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	leader := c.Elect(1)
+	one := func(id uint64, start string, peers ...uint64) command.NewRegion {
+		return command.NewRegion{ID: id, Start: []byte(start), PeerIDs: peers}
+	}
+	last := leader.LogState(2).Last
+	for name, regions := range map[string][]command.NewRegion{
+		"no key":                        nil,
+		"the start of the region":       {one(9, "b", 91, 92, 93)},
+		"a key before the region":       {one(9, "a", 91, 92, 93)},
+		"the end of the region":         {one(9, "c", 91, 92, 93)},
+		"keys out of order":             {one(8, "bb", 81, 82, 83), one(9, "ba", 91, 92, 93)},
+		"the same key twice":            {one(8, "bb", 81, 82, 83), one(9, "bb", 91, 92, 93)},
+		"region 0":                      {one(0, "bb", 91, 92, 93)},
+		"the id of the region":          {one(2, "bb", 91, 92, 93)},
+		"the id of another region":      {one(3, "bb", 91, 92, 93)},
+		"the same region twice":         {one(9, "bb", 81, 82, 83), one(9, "bc", 91, 92, 93)},
+		"too few peers":                 {one(9, "bb", 91, 92)},
+		"too many peers":                {one(9, "bb", 91, 92, 93, 94)},
+		"peer 0":                        {one(9, "bb", 91, 0, 93)},
+		"the same peer twice":           {one(9, "bb", 91, 92, 91)},
+		"a peer of the region":          {one(9, "bb", 91, 22, 93)},
+		"a peer of another new region":  {one(8, "bb", 81, 82, 83), one(9, "bc", 91, 82, 93)},
+		"more regions than one can add": make([]command.NewRegion, 1000),
+	} {
+		r := leader.Request("a bad split", func(id uint64) store.Event {
+			return store.SplitRegion{ID: id, RequestContext: leader.Context(2), Regions: regions}
+		})
+		c.Run()
+		assert.ErrorIs(t, r.Err(), store.ErrBadSplit, name)
+	}
+	assert.Equal(t, last, leader.LogState(2).Last, "nothing was proposed")
+}
+
+func TestSplitNeedsLeader(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	c.Elect(1)
+	c.Tick(1)
+	r := c.Store(2).Split(1, "g")
+	c.Run()
+	notLeader, ok := storetest.ErrorAs[*region.NotLeaderError](r)
+	require.True(t, ok, "%s", r)
+	assert.Equal(t, storetest.Peer(1, 1), notLeader.Leader)
+}
+
+// Of two splits that race, one wins. The other fails the epoch check.
+func TestSecondOfTwoSplitsFails(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	first, second := leader.Split(1, "g"), leader.Split(1, "p")
+	c.Run()
+	assert.True(t, first.OK())
+	assert.ErrorAs(t, second.Err(), new(*region.EpochNotMatchError))
+	assert.Equal(t, map[uint64]string{1: `["", "g")`, 2: `["g", end)`}, ranges(c.Store(3)))
+}
+
+// The ids of the new peers belong to the peers that the region had when the split was proposed.
+func TestSplitAfterMembershipChangeFails(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader := c.Elect(1)
+	added, split := leader.ChangePeer(addLearner, storetest.Peer(1, 4)), leader.Split(1, "g")
+	c.Run()
+	assert.True(t, added.OK())
+	assert.ErrorAs(t, split.Err(), new(*region.EpochNotMatchError))
+}
+
+func TestSplitCostsOneEntryAndCopiesNoData(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	putAlphabet(leader)
+	c.Tick(1)
+	last := leader.LogState().Last.Index
+	c.Before = func(s *storetest.Store, e store.Effect) {
+		if w, ok := e.(store.WriteData); ok {
+			for op := range w.Batch.Ops() {
+				assert.Equal(t, engine.Meta, op.CF, "store %d writes %q", s.ID, op.Key)
+			}
+		}
+	}
+	c.MustSucceed(leader.Split(1, "g", "p"))
+	for _, s := range c.Stores {
+		assert.Equal(t, last+1, s.LogState().Last.Index)
+		assert.Zero(t, s.Core.Stats().SnapshotsTaken)
+	}
+}
+
+// The records of all regions are one batch, with two keys each.
+func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 1})
+	leader := c.Elect(1)
+	var keys []string
+	for i := range 256 {
+		keys = append(keys, fmt.Sprintf("%03d", i)+strings.Repeat("k", engine.MaxKeySize-3))
+	}
+	c.MustSucceed(leader.Split(1, keys...))
+	assert.Len(t, leader.Views, 257)
+}
+
+// No time passes here.
+func TestNewRegionsElectLeadersWithoutTimeout(t *testing.T) {
+	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
+		c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
+		leader := c.Elect(1)
+		c.MustSucceed(leader.Split(1, "g", "p"))
+		assert.True(t, leader.Leads(2))
+		assert.True(t, leader.Leads(3))
+	}
+}
+
+// The followers get the vote requests of the new region before they know that the split is committed. No time passes afterwards.
+func TestEarlyVoteRequestsAreAnsweredAfterSplit(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader, follower := c.Elect(1), c.Store(2)
+	split := leader.Split(1, "g")
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.Raft.Type == raft.MsgApp && split.Answered() {
+			return storetest.Hold
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(split)
+	require.False(t, leader.Leads(2))
+	assert.NotZero(t, follower.Core.Stats().Refused[replica.SplitPending])
+	assert.Equal(t, 1, follower.Core.Stats().Peers)
+	c.Heal()
+	c.DeliverHeld()
+	c.Run()
+	assert.True(t, leader.Leads(2))
+}
+
+// The data store loses the split. The new region's log survives, with entries that others rely on.
+func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	putAlphabet(leader)
+	c.MustSucceed(leader.Split(1, "g", "p"))
+	leader.MustPut("h", "2")
+	for _, s := range c.Stores {
+		state := s.LogState(2)
+		s.CrashDisks(storetest.KeepAll, storetest.LoseUnsynced)
+		s.Start()
+		assert.Equal(t, 1, s.Core.Stats().Peers, "region 2 waits for its split")
+		c.Run()
+		assert.Equal(t, state.Last, s.LogState(2).Last)
+		assert.Equal(t, state.Hard.Vote, s.LogState(2).Hard.Vote)
+	}
+	c.Tick(60)
+	requireWhole(t, c)
+	assert.Equal(t, "2", leader.Get("h"))
+}
+
+// A snapshot would replace the log entry with the split, while a crash can still lose the new region's record.
+func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader, late := c.Elect(1), c.Store(3)
+	putAlphabet(leader)
+	c.Tick(2)
+	late.HoldJobs = storetest.Is[store.SyncData]
+	c.MustSucceed(leader.Split(1, "g"))
+	c.Tick(1)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.To.StoreID == late.ID {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	for range 60 {
+		leader.MustPut("a", "2")
+	}
+	c.Tick(3)
+	c.Heal()
+	c.Tick(10)
+	assert.NotZero(t, late.Core.Stats().Refused[replica.SplitPending])
+	assert.Zero(t, late.Core.Stats().SnapshotsTaken)
+	late.HoldJobs = nil
+	late.Restart(storetest.LoseUnsynced)
+	c.Tick(60)
+	assert.NotZero(t, late.Core.Stats().SnapshotsTaken)
+	requireWhole(t, c)
+}
+
+// The snapshot asks for a sync of the split, but a store that stops starts no more work.
+func TestStoppingStoreStartsNoSync(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	s := c.Elect(1)
+	c.MustSucceed(s.Split(1, "g"))
+	s.Core.Handle(s.Clock(), store.SnapshotReceived{Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1}})
+	s.Core.Handle(s.Clock(), store.Stop{})
+	for _, e := range s.Core.Turn(s.Clock()) {
+		assert.False(t, storetest.Is[store.SyncData](e))
+	}
+}
+
+// Writes that were proposed before the split was applied fail on every replica, whatever their key.
+func TestWritesBehindSplitFail(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	split, left, right := leader.Split(1, "g"), leader.Put("a", "1"), leader.Put("h", "1")
+	c.Run()
+	assert.True(t, split.OK())
+	for _, put := range []*storetest.Request{left, right} {
+		mismatch, ok := storetest.ErrorAs[*region.EpochNotMatchError](put)
+		require.True(t, ok, "%v", put)
+		assert.Equal(t, c.Regions(), mismatch.Current)
+	}
+	c.Tick(2)
+	for _, s := range c.Stores {
+		assert.Empty(t, s.Pairs())
+	}
+}
+
+// A client learns all regions from one error, without a scheduler.
+func TestStaleEpochIsAnsweredWithAllNewRegions(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2})
+	leader := c.Elect(1)
+	stale := leader.View().Region.Epoch
+	c.MustSucceed(leader.Split(1, "ag", "ap"))
+	c.MustSucceed(leader.Split(1, "ac"))
+	c.MustSucceed(leader.Split(3, "ah"))
+	put := leader.Write(storetest.PutBatch("az", "1"), func(w *store.Write) { w.Epoch = stale })
+	c.Run()
+	mismatch, ok := storetest.ErrorAs[*region.EpochNotMatchError](put)
+	require.True(t, ok, "%v", put)
+	var starts []string
+	for _, r := range mismatch.Current {
+		starts = append(starts, string(r.Range.Start))
+	}
+	assert.Equal(t, []string{"", "ac", "ag", "ah", "ap"}, starts)
+}
+
+// A new region may have a newer value, written at another leader, by the time the read is answered.
+func TestPendingReadsFailAtSplit(t *testing.T) {
+	c := storetest.New(t, storetest.Options{})
+	leader := c.Elect(1)
+	leader.MustPut("h", "1")
+	c.Network = storetest.DropTypes(raft.MsgHeartbeatResp)
+	read := leader.Read("h")
+	c.Run()
+	c.MustWait(read, "no follower confirms the leader")
+	c.MustSucceed(leader.Split(1, "g"))
+	assert.ErrorAs(t, read.Err(), new(*region.EpochNotMatchError))
+}
+
+// Other stores may apply the split as soon as they have it. Then a new region may have another leader.
+func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	leader := c.Elect(1)
+	c.Tick(2)
+	require.NotZero(t, leader.View().LeaseUntil)
+	sent := false
+	c.Before = func(s *storetest.Store, e store.Effect) {
+		if s == leader && storetest.Is[store.Send](e) && !sent {
+			sent = true
+			assert.Zero(t, leader.View().LeaseUntil)
+		}
+		if v := leader.View(); v.Region.Epoch.Version == 1 && sent {
+			assert.Zero(t, v.LeaseUntil)
+		}
+	}
+	c.MustSucceed(leader.Split(1, "g"))
+	c.Before = nil
+	c.Tick(2)
+	assert.True(t, sent)
+	assert.NotZero(t, leader.View(1).LeaseUntil)
+	assert.NotZero(t, leader.View(2).LeaseUntil)
+}
+
+// A crash between any two effects leaves all of a split or nothing, and the log brings it back.
+func TestCrashDuringSplit(t *testing.T) {
+	for _, id := range []uint64{1, 2} {
+		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+			c := storetest.New(t, storetest.Options{})
+			putAlphabet(c.Elect(1))
+			return c, c.Store(id)
+		}, func(c *storetest.Cluster, s *storetest.Store) {
+			c.Store(1).Split(1, "g", "p")
+			c.Run()
+		}, func(c *storetest.Cluster, s *storetest.Store) {
+			c.Tick(60)
+			requireWhole(t, c)
+		})
+	}
+}
+
+// requireWhole requires that the regions cover all keys on each store, and that each can be written and reaches all stores.
+func requireWhole(t *testing.T, c *storetest.Cluster) {
+	t.Helper()
+	require.Equal(t, ranges(c.Store(1)), ranges(c.Store(2)))
+	require.Equal(t, ranges(c.Store(1)), ranges(c.Store(3)))
+	for _, r := range c.Regions() {
+		for _, s := range c.Stores {
+			if s.Leads(r.ID) {
+				s.MustPut(string(r.Range.Start)+"!", "written last")
+			}
+		}
+	}
+	c.Tick(3)
+	for _, s := range c.Stores {
+		for _, r := range c.Regions() {
+			require.Equal(t, "written last", s.Get(string(r.Range.Start)+"!"), "region %d on store %d", r.ID, s.ID)
+		}
+		require.Equal(t, c.Store(1).Pairs(), s.Pairs())
+	}
+}
+
+// The log is due for compaction after the split, but a crash must never lose both the applied split and its log entry.
+func TestLogKeepsSplitUntilItIsDurable(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader := c.Elect(1)
+	for _, s := range c.Stores {
+		s.HoldJobs = storetest.Is[store.SyncData]
+	}
+	c.MustSucceed(leader.Split(1, "g"))
+	for range 40 {
+		leader.MustPut("a", "1")
+	}
+	c.Tick(5)
+	for _, s := range c.Stores {
+		s.HoldJobs = nil
+		s.Restart(storetest.LoseUnsynced)
+	}
+	c.Tick(60)
+	requireWhole(t, c)
+}
+
+// Store 3 has not applied the split. The new region's leader must not send it a snapshot: the split creates the peer.
+func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader, late := c.Elect(1), c.Store(3)
+	putAlphabet(leader)
+	c.Tick(2)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.To.StoreID == late.ID {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(leader.Split(1, "g"))
+	leader.MustPut("h", "2")
+	c.Tick(5)
+	assert.Equal(t, map[uint64]string{1: `["", end)`}, ranges(late))
+	assert.NotZero(t, late.Core.Stats().Refused[replica.SplitPending])
+	assert.Equal(t, 1, late.Core.Stats().Peers)
+	c.Heal()
+	c.Tick(5)
+	assert.Equal(t, ranges(leader), ranges(late))
+	assert.Equal(t, leader.Pairs(), late.Pairs())
+	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
+}
+
+// The leader reads a snapshot for store 3, and splits the region before the snapshot arrives. Its header has the old range, because
+// its data does. Store 3 then applies the split.
+func TestSnapshotFromBeforeSplitHasOldRange(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader := lagging(c)
+	leader.HoldJobs = storetest.Is[store.Stream]
+	c.Heal()
+	c.Tick(3)
+	require.Len(t, leader.Jobs, 1)
+	c.MustSucceed(leader.Split(1, "g"))
+	assert.Equal(t, uint64(1), leader.Jobs[0].Effect.(store.Stream).Header.Region.Epoch.Version)
+	leader.Jobs[0].Finish()
+	c.Tick(20)
+	assert.Equal(t, uint64(1), leader.Core.Stats().SnapshotsSent)
+	requireWhole(t, c)
+}
+
+// The log with the split is compacted before store 3 has it. Snapshots bring both regions.
+func TestSnapshotReplacesSplit(t *testing.T) {
+	for _, keep := range storetest.Keeps {
+		c := storetest.New(t, storetest.Options{Config: shortLogs})
+		leader, late := c.Elect(1), c.Store(3)
+		putAlphabet(leader)
+		c.Tick(2)
+		c.Isolate(late)
+		c.MustSucceed(leader.Split(1, "g"))
+		for range 60 {
+			leader.MustPut("a", "2")
+			leader.MustPut("h", "2")
+		}
+		c.Tick(3)
+		c.Heal()
+		c.Tick(2)
+		late.Restart(keep)
+		c.Tick(20)
+		assert.NotZero(t, leader.Core.Stats().SnapshotsSent)
+		requireWhole(t, c)
+	}
+}
+
+// The new regions remove their peers on store 3 before it has applied the split. Store 3 must keep none of their data.
+func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: shortLogs})
+	leader, late := c.Elect(1), c.Store(3)
+	putAlphabet(leader)
+	c.Tick(2)
+	c.Isolate(late)
+	c.MustSucceed(leader.Split(1, "g", "p"))
+	c.MustSucceed(leader.ChangePeer(removeNode, storetest.Peer(2, 3), 2), leader.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
+	for range 60 {
+		leader.MustPut("a", "2")
+	}
+	c.Tick(3)
+	c.Heal()
+	c.Before = func(s *storetest.Store, e store.Effect) {
+		if w, ok := e.(store.WriteData); ok && s == late {
+			for op := range w.Batch.Ops() {
+				assert.False(t, op.Kind == engine.OpDeleteRange && s.View().Installs == 0, "readers don't notice that keys are deleted")
+			}
+		}
+	}
+	c.Tick(10)
+	assert.Equal(t, "default: a=2 b=1 c=1 d=1 e=1 f=1", late.Pairs())
+}
+
+// A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and applies the split.
+func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader, s := c.Elect(1), c.Store(4)
+	vote := func(candidate uint64) replica.Message {
+		m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
+		m.RegionID, m.From, m.To = 2, storetest.Peer(2, candidate), storetest.Peer(2, s.ID)
+		m.Raft.From, m.Raft.To = m.From.ID, m.To.ID
+		m.Range = &region.Range{Start: []byte("g")}
+		return m
+	}
+	c.Deliver(vote(1))
+	c.Run()
+	require.Equal(t, uint64(9), s.LogState(2).Hard.Term)
+	change(leader, addNode, storetest.Peer(1, 4))
+	c.Tick(5)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 2 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.Before = func(s *storetest.Store, e store.Effect) {
+		if published, ok := e.(store.Publish); ok && s.ID == 4 {
+			for _, v := range published.Views {
+				assert.False(t, v.Region.ID == 2 && v.Term < 9, "the published term decreases to %d", v.Term)
+			}
+		}
+	}
+	regions := []command.NewRegion{{ID: 2, Start: []byte("g"), PeerIDs: []uint64{21, 22, 23, 24}}}
+	c.MustSucceed(leader.Request("split region 1", func(id uint64) store.Event {
+		return store.SplitRegion{ID: id, RequestContext: leader.Context(1), Regions: regions}
+	}))
+	assert.Equal(t, raft.HardState{Term: 9, Vote: 21, Commit: 5}, s.LogState(2).Hard)
+	c.Deliver(vote(2))
+	c.Run()
+	answers := c.SentBy(s, raft.MsgVoteResp)
+	require.NotEmpty(t, answers)
+	assert.True(t, answers[len(answers)-1].Raft.Reject, "it has voted for peer 21")
+}

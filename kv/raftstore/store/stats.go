@@ -1,0 +1,30 @@
+// Statistics.
+
+package store
+
+import "tinykv/kv/raftstore/replica"
+
+// Stats are counters since Open.
+type Stats struct {
+	Events    uint64 // passed to Handle
+	Turns     uint64 // with effects
+	Proposals uint64 // of clients, accepted by raft
+	Reads     uint64 // accepted
+
+	MessagesSent     uint64
+	MessagesReceived uint64 // refused ones included
+	LogWrites        uint64
+	LogSyncs         uint64
+	DataWrites       uint64 // by the loop
+	DataSyncs        uint64
+	SnapshotsSent    uint64 // streams started
+	SnapshotsTaken   uint64 // received and accepted
+
+	// Refused counts refused messages and snapshots by reason.
+	Refused [replica.NumReasons]uint64
+
+	PeerTicks uint64 // given to peers; those that hibernate get none
+
+	Peers      int // on this store at the moment
+	AwakePeers int // those that don't hibernate
+}

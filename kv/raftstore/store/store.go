@@ -1,0 +1,221 @@
+// Store: its configuration, its peers, and how events are handled.
+
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
+)
+
+// Config configures a store.
+type Config struct {
+	ClusterID uint64
+	StoreID   uint64
+
+	// Log is the raft log of all regions, Data the engine of their data. The store only reads them, from the goroutine that calls
+	// it. Effects write them.
+	Log  raftlog.Log
+	Data engine.Engine
+
+	// Rand is the only source of randomness: equal seeds and equal calls give equal effects. Use another seed on every store
+	// and at every start.
+	Rand *rand.Rand
+
+	// TickInterval is the time between two ticks of the raft groups. Default: 100 ms.
+	TickInterval time.Duration
+
+	// Raft configures all raft groups: timeouts in ticks, how reads are confirmed, limits, options. The store sets ID, Storage,
+	// Rand, Applied, AsyncStorage and DisableForwarding.
+	Raft raft.Config
+
+	// Limits bound the store's resources. Zero fields mean the defaults.
+	Limits replica.Limits
+
+	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0: never. It should be several
+	// election timeouts, because the first request afterwards has to wait for a quorum.
+	HibernateTicks int
+
+	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating regions. It should be less than half of
+	// ElectionTicks, so that one may be lost. Default: as for the heartbeats of a region.
+	StoreHeartbeatTicks int
+
+	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites syncs the log in the background
+	// (effect SyncLog). The loop continues meanwhile.
+	AsyncApply, AsyncLogWrites bool
+}
+
+// Errors of a store.
+var (
+	// ErrCorrupt : no correct store wrote what is on disk. The text says what is wrong, and where.
+	ErrCorrupt = errors.New("store: corrupt")
+	// ErrCancelled : the request was cancelled and had no effect.
+	ErrCancelled = replica.ErrCancelled
+	// ErrNoQuorum : after the membership change, the voters that respond would be no majority. Try again later.
+	ErrNoQuorum = replica.ErrNoQuorum
+	// ErrBadMerge : the regions can't be merged like this. The text says why.
+	ErrBadMerge = replica.ErrBadMerge
+	// ErrBadSplit : the region can't be split like this, and never will. The text says why.
+	ErrBadSplit = replica.ErrBadSplit
+)
+
+// ClusterError is the answer to a request for another cluster. The client has the address of a wrong store.
+type ClusterError struct {
+	Requested, Actual uint64
+}
+
+// OtherCluster returns the cluster that the request was for.
+func (e *ClusterError) OtherCluster() uint64 { return e.Requested }
+
+func (e *ClusterError) Error() string {
+	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
+}
+
+// Store is all peers of one process. Its methods must be called from one goroutine, in the loop that the package page shows.
+type Store struct {
+	cfg    Config
+	shared replica.Config
+
+	peers      []*peer           // ascending by region
+	byRegion   map[uint64]*peer  // the same peers
+	tombstones map[uint64]uint64 // region -> the last peer that was removed, for regions without a peer
+	destroyed  []destroyedPeer   // whose logs must still be removed
+
+	created    []replica.NewRegion // by the current turn
+	waiting    []waitingRegion     // until their split is applied again
+	unsynced   []unsyncedChange    // splits and merges that may not be durable
+	earlyVotes []replica.Message   // vote requests for regions whose split is pending, oldest first
+
+	nextTick time.Duration // when the next tick is due
+	written  uint64        // bytes proposed since limitLogs last added up the logs
+
+	awake            []*peer     // get ticks; the others hibernate
+	neighbours       []neighbour // ascending by store
+	neighboursAt     time.Duration
+	heartbeatElapsed int    // ticks since the last heartbeats to neighbours
+	incarnation      uint64 // a random number, not 0, that tells other stores that this one has restarted
+
+	queue   []*peer          // peers whose Ready the next turn takes, oldest first
+	answers []replica.Answer // to refused requests, for the next turn
+
+	turn     turn
+	syncing  dataSync
+	applying asyncApply
+	logSync  logSync
+	err      error // why the store failed
+	stopping bool  // Stop was received
+	stopped  bool  // Stopped was returned
+	stats    Stats
+}
+
+// peer is a replica with the loop's own state about it.
+type peer struct {
+	*replica.Replica
+	queued      bool // in Store.queue
+	syncWanted  bool // in dataSync.waiting or dataSync.covered
+	applyWanted bool // in asyncApply.waiting
+	unknown     bool // the scheduler doesn't know its region
+
+	awake       bool   // in Store.awake
+	position    int    // its index in Store.awake
+	leaderStore uint64 // while it hibernates
+	stats       *Stats
+}
+
+// Tick implements Replica.Tick, and counts the tick.
+func (p *peer) Tick(at time.Duration) {
+	p.stats.PeerTicks++
+	p.Replica.Tick(at)
+}
+
+// enqueue adds a peer to the queue: the next turn takes its Ready.
+func (s *Store) enqueue(p *peer) {
+	if !p.queued {
+		p.queued = true
+		s.queue = append(s.queue, p)
+	}
+}
+
+// enqueueReady adds a peer to the queue if raft has work for it.
+func (s *Store) enqueueReady(p *peer) {
+	if p.HasReady() {
+		s.enqueue(p)
+	}
+}
+
+// enqueueAll adds all peers that get ticks.
+func (s *Store) enqueueAll() {
+	for _, p := range s.awake {
+		s.enqueue(p)
+	}
+}
+
+// add adds a replica to the store's peers.
+func (s *Store) add(r *replica.Replica) *peer {
+	p := &peer{Replica: r, stats: &s.stats}
+	i, _ := slices.BinarySearchFunc(s.peers, r.RegionID(), func(p *peer, id uint64) int {
+		return cmp.Compare(p.RegionID(), id)
+	})
+	s.peers = slices.Insert(s.peers, i, p)
+	s.byRegion[r.RegionID()] = p
+	s.setAwake(p, true)
+	s.enqueue(p)
+	return p
+}
+
+// remove removes a peer from the store, also if its Ready is in the current turn.
+func (s *Store) remove(p *peer) {
+	s.wake(p)
+	s.setAwake(p, false)
+	is := func(other *peer) bool { return other == p }
+	s.peers = slices.DeleteFunc(s.peers, is)
+	s.queue = slices.DeleteFunc(s.queue, is)
+	s.turn.processed = slices.DeleteFunc(s.turn.processed, is)
+	delete(s.byRegion, p.RegionID())
+}
+
+// Handle processes an event. Its consequences are effects of the next Turn. Handle may be called between Turn and Done.
+//
+// now is the time since Open on a monotonic clock. Ticks that are due by now are processed before the event.
+func (s *Store) Handle(now time.Duration, e Event) {
+	s.tick(now)
+	s.stats.Events++
+	if s.ended() {
+		s.rejectEvent(e)
+		return
+	}
+	s.route(e)
+}
+
+// Fail reports that an effect of the current turn failed: a write to the log or the data store. The driver must not carry out
+// the remaining effects, and calls Fail instead of Done. The next Turn answers all pending requests and ends with Stopped.
+func (s *Store) Fail(err error) {
+	s.fail(err)
+	if s.turn.running {
+		s.abortTurn()
+	}
+}
+
+// fail records the first error that stops the store. The effects of the current turn are still carried out.
+func (s *Store) fail(err error) {
+	if s.err == nil {
+		s.err = err
+	}
+}
+
+// ended reports whether the store has failed or was asked to stop. It only answers requests then.
+func (s *Store) ended() bool { return s.err != nil || s.stopping }
+
+// Stats returns the counters since Open.
+func (s *Store) Stats() Stats {
+	s.stats.Peers, s.stats.AwakePeers = len(s.peers), len(s.awake)
+	return s.stats
+}

@@ -1,0 +1,264 @@
+// Cluster: the stores, the recorded steps, and how a failure is reported.
+
+package storetest
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/region"
+)
+
+const (
+	// ClusterID is the cluster id of all stores.
+	ClusterID = 7
+	// TickInterval is the time between two ticks.
+	TickInterval = 100 * time.Millisecond
+	// FirstIndex is the index of the first entry of every log. store.Bootstrap starts logs after entry 5/5.
+	FirstIndex = 6
+	// FirstTerm is the term of the entry before the first one.
+	FirstTerm = 5
+
+	historySteps = 30 // printed when a test fails
+	maxRounds    = 10_000
+)
+
+// Options describe a cluster. The zero value is three stores and one region.
+type Options struct {
+	Stores     int                     // stores that have a peer of each region: 1 to 5; default 3
+	Spares     int                     // further stores, which start with empty disks
+	Regions    int                     // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
+	CacheBytes uint64                  // of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk
+	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
+	Rule       Rule                    // what the test checks; may be nil
+}
+
+// Rule formats the failures of a graded test.
+type Rule interface {
+	// Broken ends the test: the rule does not hold.
+	Broken(t testing.TB, did, want, got string, notes ...string)
+	// Interrupted ends the test: a step failed that the rule does not cover.
+	Interrupted(t testing.TB, what, did, want, got string)
+}
+
+// Cluster is a set of stores and the network between them.
+type Cluster struct {
+	T      testing.TB
+	Rule   Rule // see Options; a test may change it
+	Stores []*Store
+
+	// Network decides what happens to each message; nil delivers all of them. It is not asked about isolated stores.
+	Network func(m *replica.Message) Delivery
+	Sent    []replica.Message // every message that a store sent, lost ones included
+	Held    []replica.Message // messages that Network holds back; see DeliverHeld
+
+	// Before is called before each effect is carried out, and After afterwards. Both may crash the store; both may be nil.
+	Before, After func(s *Store, e store.Effect)
+
+	ChunkBytes int // of snapshot streams; 0 is the default of package snapshot
+
+	options  Options
+	regions  []region.Region // as bootstrapped
+	steps    []string
+	isolated []uint64
+	requests map[uint64]*Request
+}
+
+// New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores stores.
+func New(t testing.TB, options Options) *Cluster {
+	t.Helper()
+	setDefault(&options.Stores, 3)
+	setDefault(&options.Regions, 1)
+	setDefault(&options.CacheBytes, 1<<20)
+	c := &Cluster{T: t, Rule: options.Rule, options: options, requests: map[uint64]*Request{}}
+	if c.Rule == nil {
+		c.printHistory()
+	}
+	for id := range uint64(options.Regions) {
+		c.regions = append(c.regions, c.firstRegion(id+1))
+	}
+	for id := range uint64(options.Stores + options.Spares) {
+		s := newStore(c, id+1)
+		c.Stores = append(c.Stores, s)
+		s.Start()
+	}
+	c.steps = []string{fmt.Sprintf("%s with %s start; every log begins after entry %d/%d",
+		plural(len(c.Stores), "store"), plural(options.Regions, "region"), FirstIndex-1, FirstTerm)}
+	return c
+}
+
+// newest holds the newest cluster of each running test.
+var newest sync.Map
+
+// printHistory arranges that a failed test prints the last steps of the newest cluster that it created before the failure.
+func (c *Cluster) printHistory() {
+	if c.T.Failed() {
+		return
+	}
+	if _, again := newest.Swap(c.T, c); again {
+		return
+	}
+	c.T.Cleanup(func() {
+		last, _ := newest.LoadAndDelete(c.T)
+		if c.T.Failed() {
+			c.T.Logf("the last steps:\n%s", last.(*Cluster).History())
+		}
+	})
+}
+
+func setDefault[T int | uint64](field *T, value T) {
+	if *field == 0 {
+		*field = value
+	}
+}
+
+// firstRegion returns a region as it is bootstrapped: with a peer on each store that is no spare.
+func (c *Cluster) firstRegion(id uint64) region.Region {
+	r := region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
+	if id > 1 {
+		r.Range.Start = startKey(id)
+	}
+	if id < uint64(c.options.Regions) {
+		r.Range.End = startKey(id + 1)
+	}
+	for storeID := range uint64(c.options.Stores) {
+		r.Peers = append(r.Peers, Peer(id, storeID+1))
+	}
+	return r
+}
+
+func startKey(regionID uint64) []byte {
+	if regionID > 26 {
+		return fmt.Appendf(nil, "z%05d", regionID)
+	}
+	return []byte{'a' + byte(regionID) - 1}
+}
+
+// Peer returns the bootstrapped peer of a region on a store. Region 1 has peers 11, 12 and 13 on stores 1, 2 and 3.
+func Peer(regionID, storeID uint64) region.Peer {
+	return region.Peer{ID: 10*regionID + storeID, StoreID: storeID}
+}
+
+// Store returns the store with this id.
+func (c *Cluster) Store(id uint64) *Store { return c.Stores[id-1] }
+
+// Others returns all stores but one.
+func (c *Cluster) Others(s *Store) []*Store {
+	return slices.DeleteFunc(slices.Clone(c.Stores), func(o *Store) bool { return o == s })
+}
+
+// Regions returns all regions, ascending by id, each as the running store with the newest epoch knows it. Regions that were merged into
+// another one are not among them.
+func (c *Cluster) Regions() []region.Region {
+	newest := slices.Clone(c.regions)
+	for _, s := range c.Stores {
+		for _, v := range s.Views {
+			i, found := slices.BinarySearchFunc(newest, v.Region.ID, func(r region.Region, id uint64) int { return int(r.ID) - int(id) })
+			switch {
+			case len(v.Region.Peers) == 0: // a peer that waits for its first snapshot
+			case !found:
+				newest = slices.Insert(newest, i, v.Region)
+			case newest[i].Epoch.OlderThan(v.Region.Epoch):
+				newest[i] = v.Region
+			}
+		}
+	}
+	var merged []uint64
+	for _, r := range newest {
+		merged = append(merged, r.Merged...)
+	}
+	return slices.DeleteFunc(newest, func(r region.Region) bool { return slices.Contains(merged, r.ID) })
+}
+
+// Region returns one of Regions. It ends the test if there is no such region.
+func (c *Cluster) Region(id uint64) region.Region {
+	c.T.Helper()
+	for _, r := range c.Regions() {
+		if r.ID == id {
+			return r
+		}
+	}
+	c.Fail(fmt.Sprintf("region %d exists", id), "it does not")
+	return region.Region{}
+}
+
+// RegionOf returns the id of the region that holds a key.
+func (c *Cluster) RegionOf(key string) uint64 {
+	c.T.Helper()
+	for _, r := range c.Regions() {
+		if r.Range.Contains([]byte(key)) {
+			return r.ID
+		}
+	}
+	c.Fail(fmt.Sprintf("some region holds key %q", key), "none does")
+	return 0
+}
+
+// Logf records a step of the test.
+func (c *Cluster) Logf(format string, args ...any) {
+	c.steps = append(c.steps, fmt.Sprintf(format, args...))
+}
+
+// Steps returns the number of recorded steps.
+func (c *Cluster) Steps() int { return len(c.steps) }
+
+// ForgetSteps removes all steps but the first n, so that the test can replace many small ones by a summary.
+func (c *Cluster) ForgetSteps(n int) { c.steps = c.steps[:n] }
+
+// request matches the steps with which a test begins something; the other ones follow from them.
+var request = regexp.MustCompile(`^store \d+ (receives|crashes)|^the network isolates`)
+
+// History returns the last steps, one per line. If it omits earlier steps, it lists the last three requests first.
+func (c *Cluster) History() string {
+	const requests = 3
+	n := len(c.steps)
+	if n <= historySteps {
+		return strings.Join(c.steps, "\n")
+	}
+	begun := slices.DeleteFunc(slices.Clone(c.steps), func(step string) bool { return !request.MatchString(step) })
+	begun = begun[max(0, len(begun)-requests):]
+	last := fmt.Sprintf("(the last %d of %d steps:)", historySteps, n)
+	return strings.Join(slices.Concat(begun, []string{last}, c.steps[n-historySteps:]), "\n")
+}
+
+// Fail ends the test. want says what should hold, format and args what holds instead.
+func (c *Cluster) Fail(want, format string, args ...any) {
+	c.T.Helper()
+	got := fmt.Sprintf(format, args...)
+	if c.Rule == nil {
+		c.T.Fatalf("expected: %s\ngot:      %s", want, got)
+	}
+	c.Rule.Broken(c.T, c.History(), want, got)
+}
+
+// Check calls Fail unless ok.
+func (c *Cluster) Check(ok bool, want, format string, args ...any) {
+	c.T.Helper()
+	if !ok {
+		c.Fail(want, format, args...)
+	}
+}
+
+// Must ends the test if an operation failed that the test relies on.
+func (c *Cluster) Must(what string, err error) {
+	c.T.Helper()
+	if err != nil {
+		c.Fail(what+" succeeds", "error: %v", err)
+	}
+}
+
+// String describes every store.
+func (c *Cluster) String() string {
+	var lines []string
+	for _, s := range c.Stores {
+		lines = append(lines, s.String())
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,208 @@
+// How steps and failures show things.
+
+package storetest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+const maxShown = 40 // bytes of a key or value
+
+// FormatMessage shows a message with the stores that it travels between.
+func FormatMessage(m *replica.Message) string {
+	plain := m.Raft
+	plain.Entries = nil
+	_, text, _ := strings.Cut(rafttest.FormatMessage(&plain), " ")
+	if m.Raft.Type == raft.MsgApp {
+		text = fmt.Sprintf("App t%d after %d/%d %s commit %d", m.Raft.Term, m.Raft.Index, m.Raft.LogTerm,
+			FormatEntries(m.Raft.Entries), m.Raft.Commit)
+	}
+	region := ""
+	if m.RegionID != 1 {
+		region = fmt.Sprintf("region %d, ", m.RegionID)
+	}
+	return fmt.Sprintf("%sstore %d -> %d: %s", region, m.From.StoreID, m.To.StoreID, text)
+}
+
+// FormatEntries shows entries with their commands: [7/6 {a=1}, 8/6 no-op].
+func FormatEntries(list []raft.Entry) string {
+	var parts []string
+	for i := range list {
+		parts = append(parts, FormatEntry(&list[i]))
+	}
+	return "[" + strings.Join(shorten(parts), ", ") + "]"
+}
+
+// FormatEntry shows one entry.
+func FormatEntry(e *raft.Entry) string {
+	name := fmt.Sprintf("%d/%d", e.Index, e.Term)
+	switch {
+	case e.Type == raft.EntryConfChange:
+		return name + " membership change"
+	case len(e.Data) == 0:
+		return name + " no-op"
+	}
+	c, err := command.Decode(e.Data)
+	switch c := c.(type) {
+	case command.Write:
+		return name + " " + FormatBatch(c.Batch)
+	case command.Split:
+		for _, r := range c.Regions {
+			name += fmt.Sprintf(" split at %s: region %d", formatBytes(r.Start), r.ID)
+		}
+		return name
+	case command.PrepareMerge:
+		return fmt.Sprintf("%s PrepareMerge into region %d at epoch %v", name, c.Target, c.TargetEpoch)
+	case command.CommitMerge:
+		return fmt.Sprintf("%s CommitMerge of region %d, prepared at %d/%d", name, c.Source, c.Index, c.Term)
+	case command.RollbackMerge:
+		return fmt.Sprintf("%s RollbackMerge of %d/%d", name, c.Index, c.Term)
+	case command.ComputeChecksum:
+		return name + " ComputeChecksum"
+	case command.CompactLog:
+		return fmt.Sprintf("%s CompactLog %d/%d", name, c.Index, c.Term)
+	}
+	if err != nil && len(e.Data) > maxShown {
+		return fmt.Sprintf("%s %d bytes", name, len(e.Data))
+	}
+	return fmt.Sprintf("%s %q", name, e.Data)
+}
+
+// FormatBatch shows the operations of a batch: {a=1 delete b}.
+func FormatBatch(b *engine.Batch) string {
+	var parts []string
+	for op := range b.Ops() {
+		family := ""
+		if op.CF != engine.Default {
+			family = op.CF.String() + "."
+		}
+		switch {
+		case op.CF == engine.Meta && len(op.Key) > 0:
+			parts = append(parts, map[byte]string{'a': "applied position", 'r': "region record"}[op.Key[0]])
+		case op.Kind == engine.OpPut:
+			parts = append(parts, fmt.Sprintf("%s%s=%s", family, formatBytes(op.Key), formatBytes(op.Value)))
+		case op.Kind == engine.OpDelete:
+			parts = append(parts, fmt.Sprintf("delete %s%s", family, formatBytes(op.Key)))
+		default:
+			parts = append(parts, fmt.Sprintf("delete %s[%s, %s)", family, formatBytes(op.Key), formatBytes(op.Value)))
+		}
+	}
+	return "{" + strings.Join(shorten(parts), " ") + "}"
+}
+
+// shorten leaves out the middle of a long list.
+func shorten(parts []string) []string {
+	n := len(parts)
+	if n <= 6 {
+		return parts
+	}
+	return slices.Concat(parts[:3], []string{fmt.Sprintf("… %d more …", n-5)}, parts[n-2:])
+}
+
+// FormatHard shows a hard state.
+func FormatHard(h raft.HardState) string {
+	return fmt.Sprintf("term %d, vote %d, commit %d", h.Term, h.Vote, h.Commit)
+}
+
+// FormatPosition shows a position as index/term.
+func FormatPosition(p raftlog.Position) string { return fmt.Sprintf("%d/%d", p.Index, p.Term) }
+
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// formatBytes shows a key or value: as it is if it is short and printable, otherwise quoted and cut.
+func formatBytes(p []byte) string {
+	switch {
+	case len(p) > maxShown:
+		return fmt.Sprintf("%q… (%d bytes)", p[:maxShown/2], len(p))
+	case len(p) == 0 || slices.ContainsFunc(p, func(c byte) bool { return c <= ' ' || c > '~' }):
+		return fmt.Sprintf("%q", p)
+	}
+	return string(p)
+}
+
+func formatResult(err error) string {
+	if err == nil {
+		return "ok"
+	}
+	return err.Error()
+}
+
+func formatState(s raftlog.State) string {
+	text := fmt.Sprintf("%s, entries after %s up to %s", FormatHard(s.Hard), FormatPosition(s.Truncated), FormatPosition(s.Last))
+	if s.Install != nil {
+		text += ", to install: file " + s.Install.File
+	}
+	return text
+}
+
+// formatChanges shows the regions whose log state has changed.
+func formatChanges(before, after map[uint64]raftlog.State) string {
+	var parts []string
+	for _, id := range slices.Sorted(maps.Keys(after)) {
+		if before[id] != after[id] {
+			parts = append(parts, fmt.Sprintf("region %d: %s", id, formatState(after[id])))
+		}
+	}
+	if len(parts) == 0 {
+		return "no region's log changes its ends"
+	}
+	return strings.Join(parts, "; ")
+}
+
+func formatView(v *replica.View) string {
+	leader := "no known leader"
+	if v.Leader.StoreID > 0 {
+		leader = fmt.Sprintf("leader on store %d", v.Leader.StoreID)
+	}
+	text := fmt.Sprintf("region %d: term %d, %s, applied %s", v.Region.ID, v.Term, leader, FormatPosition(v.Applied))
+	if v.LeaseUntil > 0 {
+		text += fmt.Sprintf(", lease until %v", v.LeaseUntil)
+	}
+	if v.Installing {
+		text += ", installing a snapshot"
+	}
+	if v.Removed {
+		text += ", removed"
+	}
+	return text
+}
+
+func (s *Store) describeDisks() string {
+	var parts []string
+	states := s.logStates()
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		parts = append(parts, fmt.Sprintf("region %d: %s, applied %s", id, formatState(states[id]), FormatPosition(s.Applied(id))))
+	}
+	if len(parts) == 0 {
+		return "its disks are empty"
+	}
+	return strings.Join(parts, "; ")
+}
+
+// String describes the store: what it published last, and what its disks hold.
+func (s *Store) String() string {
+	if s.Core == nil {
+		return fmt.Sprintf("store %d is down", s.ID)
+	}
+	var parts []string
+	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
+		v := s.Views[id]
+		parts = append(parts, formatView(&v))
+	}
+	return fmt.Sprintf("store %d: %s; on disk: %s", s.ID, strings.Join(parts, "; "), s.describeDisks())
+}

@@ -1,0 +1,140 @@
+// The network: what happens to each message.
+
+package storetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Delivery is what the network does with a message.
+type Delivery uint8
+
+const (
+	// Deliver delivers the message once, in order.
+	Deliver Delivery = iota
+	// Drop loses it. The sender is not told.
+	Drop
+	// Duplicate delivers it twice.
+	Duplicate
+	// Hold keeps it until DeliverHeld.
+	Hold
+)
+
+// DropAll is a Network that loses every message.
+func DropAll(*replica.Message) Delivery { return Drop }
+
+// DropTypes returns a Network that loses messages of some types.
+func DropTypes(types ...raft.MessageType) func(*replica.Message) Delivery {
+	return onTypes(Drop, types)
+}
+
+// HoldTypes returns a Network that holds messages of some types.
+func HoldTypes(types ...raft.MessageType) func(*replica.Message) Delivery {
+	return onTypes(Hold, types)
+}
+
+func onTypes(d Delivery, types []raft.MessageType) func(*replica.Message) Delivery {
+	return func(m *replica.Message) Delivery {
+		if slices.Contains(types, m.Raft.Type) {
+			return d
+		}
+		return Deliver
+	}
+}
+
+// send hands a message to the network.
+func (c *Cluster) send(m replica.Message) {
+	c.Sent = append(c.Sent, m)
+	delivery, note := Deliver, ""
+	switch {
+	case c.separates(&m):
+		delivery = Drop
+	case c.Network != nil:
+		delivery = c.Network(&m)
+	}
+	switch delivery {
+	case Drop:
+		note = "  (dropped)"
+	case Duplicate:
+		note = "  (delivered twice)"
+		c.Deliver(copyMessage(&m))
+	case Hold:
+		note = "  (held)"
+		c.Held = append(c.Held, m)
+	}
+	c.Logf("%s%s", FormatMessage(&m), note)
+	if delivery == Deliver || delivery == Duplicate {
+		c.Deliver(m)
+	}
+}
+
+// separates reports whether sender and receiver are separated by Isolate.
+func (c *Cluster) separates(m *replica.Message) bool {
+	return slices.Contains(c.isolated, m.From.StoreID) || slices.Contains(c.isolated, m.To.StoreID)
+}
+
+// Deliver puts a message into the inbox of its receiver, whatever Network and Isolate say.
+func (c *Cluster) Deliver(m replica.Message) {
+	if m.To.StoreID == 0 || m.To.StoreID > uint64(len(c.Stores)) {
+		return
+	}
+	if s := c.Store(m.To.StoreID); s.Core != nil {
+		s.Deliver(store.Receive{Message: &m})
+	}
+}
+
+// DeliverHeld delivers the messages that the network holds, in the order in which they were sent.
+func (c *Cluster) DeliverHeld() {
+	held := c.Held
+	c.Held = nil
+	for i := range held {
+		c.Logf("%s  (delivered now)", FormatMessage(&held[i]))
+		c.Deliver(held[i])
+	}
+}
+
+// Isolate drops every message to and from the given stores, and of no others. Messages between two isolated stores are
+// dropped, too.
+func (c *Cluster) Isolate(stores ...*Store) {
+	c.isolated = nil
+	for _, s := range stores {
+		c.isolated = append(c.isolated, s.ID)
+	}
+	if len(stores) == 0 {
+		c.Logf("no store is isolated")
+		return
+	}
+	c.Logf("the network isolates store %s", strings.Trim(fmt.Sprint(c.isolated), "[]"))
+}
+
+// Heal ends Isolate and removes Network. Held messages stay held.
+func (c *Cluster) Heal() {
+	c.Logf("the network delivers everything")
+	c.isolated, c.Network = nil, nil
+}
+
+// SentBy returns the messages that a store sent, of the given types, or of all types if none is given.
+func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message {
+	return slices.DeleteFunc(slices.Clone(c.Sent), func(m replica.Message) bool {
+		return m.From.StoreID != s.ID || len(types) > 0 && !slices.Contains(types, m.Raft.Type)
+	})
+}
+
+// Message returns a message between the bootstrapped peers of region 1 on two stores, with the region's first epoch. Vote requests
+// and heartbeats have the range of all keys, so they can create the receiver.
+func Message(from, to uint64, m raft.Message) replica.Message {
+	p, q := Peer(1, from), Peer(1, to)
+	m.From, m.To = p.ID, q.ID
+	msg := replica.Message{RegionID: 1, From: p, To: q, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Raft: m}
+	if m.Type == raft.MsgVote || m.Type == raft.MsgPreVote || m.Type == raft.MsgHeartbeat {
+		msg.Range = new(region.Range)
+	}
+	return msg
+}

@@ -1,0 +1,236 @@
+// Requests and their answers.
+
+package storetest
+
+import (
+	"errors"
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Request is a client's request to one store.
+type Request struct {
+	Store  *Store
+	ID     uint64
+	Name   string   // for messages: "put a=1 (request 3)"
+	Values []string // the values that a successful Read found
+
+	keys   []string
+	answer *replica.Answer
+	start  uint64
+}
+
+// Answered reports whether the request has its answer.
+func (r *Request) Answered() bool { return r.answer != nil }
+
+// OK reports whether the request succeeded.
+func (r *Request) OK() bool { return r.answer != nil && r.answer.Err == nil }
+
+// Err returns the error of the answer; nil also if there is no answer yet.
+func (r *Request) Err() error {
+	if r.answer == nil {
+		return nil
+	}
+	return r.answer.Err
+}
+
+// Term returns the term of the answer.
+func (r *Request) Term() uint64 {
+	if r.answer == nil {
+		return 0
+	}
+	return r.answer.Term
+}
+
+// String says how the request was answered, with the type of an error.
+func (r *Request) String() string {
+	switch {
+	case r.answer == nil:
+		return r.Name + " has no answer"
+	case r.answer.Err == nil:
+		return r.Name + " succeeds"
+	}
+	return fmt.Sprintf("%s fails: %v (%T)", r.Name, r.answer.Err, r.answer.Err)
+}
+
+// ErrorAs returns the error of the answer if it is an E: ErrorAs[*region.NotLeaderError](r).
+func ErrorAs[E error](r *Request) (E, bool) {
+	var e E
+	return e, errors.As(r.Err(), &e)
+}
+
+// Context returns the request context of a client that asks this store and says nothing else about the region.
+func (s *Store) Context(regionID ...uint64) store.RequestContext {
+	return store.RequestContext{ClusterID: ClusterID, StoreID: s.ID, RegionID: regionOr1(regionID)}
+}
+
+// Request puts a request of any kind into the inbox. event returns it, given its id.
+func (s *Store) Request(name string, event func(id uint64) store.Event) *Request {
+	id := uint64(len(s.Cluster.requests)) + 1
+	r := &Request{Store: s, ID: id, Name: fmt.Sprintf("%s (request %d)", name, id), start: s.starts}
+	s.Cluster.requests[id] = r
+	s.Cluster.Logf("store %d receives %s", s.ID, r.Name)
+	s.Deliver(event(id))
+	return r
+}
+
+// Put requests to write a pair.
+func (s *Store) Put(key, value string) *Request {
+	return s.Write(PutBatch(key, value), func(w *store.Write) { w.RegionID = s.Cluster.RegionOf(key) })
+}
+
+// Write requests to write a batch to region 1. The changes may alter the request.
+func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request {
+	w := store.Write{RequestContext: s.Context(), Batch: b}
+	for _, change := range changes {
+		change(&w)
+	}
+	name := "write " + FormatBatch(b)
+	if w.Term != 0 {
+		name += fmt.Sprintf(" in term %d only", w.Term)
+	}
+	return s.Request(name, func(id uint64) store.Event {
+		w.ID = id
+		return w
+	})
+}
+
+// Read requests to read keys of one region. Without keys it reads nothing from region 1.
+func (s *Store) Read(keys ...string) *Request { return s.read(store.Read{}, keys) }
+
+// ReplicaRead is a Read that a follower may serve.
+func (s *Store) ReplicaRead(keys ...string) *Request {
+	return s.read(store.Read{AnyReplica: true}, keys)
+}
+
+func (s *Store) read(e store.Read, keys []string) *Request {
+	rc := s.Context()
+	if len(keys) > 0 {
+		rc.RegionID = s.Cluster.RegionOf(keys[0])
+	}
+	r := s.Request(fmt.Sprintf("read %q", keys), func(id uint64) store.Event {
+		e.ID, e.RequestContext = id, rc
+		return e
+	})
+	r.keys = keys
+	return r
+}
+
+// Cancel tells the store that the client has given up on a request.
+func (s *Store) Cancel(r *Request, regionID ...uint64) {
+	s.Cluster.Logf("store %d receives the cancellation of %s", s.ID, r.Name)
+	s.Deliver(store.Cancel{ID: r.ID, RegionID: regionOr1(regionID)})
+}
+
+// TransferLeader requests to transfer leadership to another store.
+func (s *Store) TransferLeader(to *Store, regionID ...uint64) *Request {
+	id := regionOr1(regionID)
+	peer, _ := s.Cluster.Region(id).PeerOn(to.ID)
+	return s.Request(fmt.Sprintf("transfer leadership of region %d to store %d", id, to.ID), func(request uint64) store.Event {
+		return store.TransferLeader{ID: request, RequestContext: s.Context(id), To: peer.ID}
+	})
+}
+
+// ChangePeer requests a membership change.
+func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID ...uint64) *Request {
+	id := regionOr1(regionID)
+	return s.Request(fmt.Sprintf("%v peer %v of region %d", kind, peer, id), func(request uint64) store.Event {
+		return store.ChangePeer{ID: request, RequestContext: s.Context(id), Type: kind, Peer: peer}
+	})
+}
+
+// ReplaceVoter requests a joint change of a region: the learner on one store replaces the voter on another.
+func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
+	id := regionOr1(regionID)
+	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to), func(request uint64) store.Event {
+		return store.ReplaceVoter{ID: request, RequestContext: s.Context(id), Voter: Peer(id, from), Learner: Peer(id, to)}
+	})
+}
+
+// Split requests to split a region at some keys. The new regions get the next free ids, and their peers get the ids that Peer returns.
+func (s *Store) Split(regionID uint64, keys ...string) *Request {
+	s.Cluster.T.Helper()
+	regions := s.Cluster.NewRegions(regionID, keys...)
+	return s.Request(fmt.Sprintf("split region %d at %q", regionID, keys), func(id uint64) store.Event {
+		return store.SplitRegion{ID: id, RequestContext: s.Context(regionID), Regions: regions}
+	})
+}
+
+// Merge requests to merge a region into another one.
+func (s *Store) Merge(regionID, target uint64) *Request {
+	return s.Request(fmt.Sprintf("merge region %d into region %d", regionID, target), func(id uint64) store.Event {
+		return store.MergeRegion{ID: id, RequestContext: s.Context(regionID), Target: target}
+	})
+}
+
+// NewRegions returns the new regions that Split would request for these keys.
+func (c *Cluster) NewRegions(regionID uint64, keys ...string) []command.NewRegion {
+	c.T.Helper()
+	all := c.Regions()
+	next := all[len(all)-1].ID
+	var regions []command.NewRegion
+	for _, key := range keys {
+		next++
+		r := command.NewRegion{ID: next, Start: []byte(key)}
+		for _, p := range c.Region(regionID).Peers {
+			r.PeerIDs = append(r.PeerIDs, Peer(next, p.StoreID).ID)
+		}
+		regions = append(regions, r)
+	}
+	return regions
+}
+
+// MustPut writes a pair and calls Run. It ends the test unless the write succeeds.
+func (s *Store) MustPut(key, value string) {
+	s.Cluster.T.Helper()
+	s.Cluster.MustSucceed(s.Put(key, value))
+}
+
+// MustSucceed calls Run, and ends the test unless all requests succeeded.
+func (c *Cluster) MustSucceed(requests ...*Request) {
+	c.T.Helper()
+	c.Run()
+	for _, r := range requests {
+		c.Check(r.OK(), r.Name+" succeeds", "%s", r)
+	}
+}
+
+// MustWait ends the test if a request has been answered.
+func (c *Cluster) MustWait(r *Request, why string) {
+	c.T.Helper()
+	c.Check(!r.Answered(), "no answer yet to "+r.Name+": "+why, "%s", r)
+}
+
+// PutBatch returns a batch that puts one pair into column family default.
+func PutBatch(key, value string) *engine.Batch {
+	b := new(engine.Batch)
+	b.Put(engine.Default, []byte(key), []byte(value))
+	return b
+}
+
+// PutEntry returns the log entry of a put, proposed at the region's first epoch.
+func PutEntry(index, term uint64, key, value string) raft.Entry {
+	return WriteEntry(index, term, region.Epoch{ConfVer: 1, Version: 1}, PutBatch(key, value))
+}
+
+// WriteEntry returns the log entry of a write that was proposed at an epoch.
+func WriteEntry(index, term uint64, epoch region.Epoch, b *engine.Batch) raft.Entry {
+	data, err := command.Encode(command.Write{Epoch: epoch, Batch: b})
+	if err != nil {
+		panic(err) // the test asks for more than an entry holds
+	}
+	return raft.Entry{Index: index, Term: term, Data: data}
+}
+
+func regionOr1(ids []uint64) uint64 {
+	if len(ids) == 0 {
+		return 1
+	}
+	return ids[0]
+}

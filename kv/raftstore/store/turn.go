@@ -1,0 +1,267 @@
+// One turn of the loop: the work of all queued peers becomes effects.
+
+package store
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+)
+
+// errTurnTwice is the panic of a driver that calls Turn twice without Done or Fail in between.
+var errTurnTwice = errors.New("store: Turn called again before Done")
+
+// turn is the state of the current turn.
+type turn struct {
+	work      replica.Work
+	processed []*peer  // whose Ready is in work
+	running   bool     // the driver is carrying out the effects
+	refused   []string // files of snapshots refused since the last turn
+}
+
+func (t *turn) discard(file string) { t.refused = append(t.refused, file) }
+
+// Turn takes the work of all queued peers and returns it as effects, to be carried out in order; nil if there is nothing to do.
+// If there are effects, Done or Fail must be called before the next Turn, which panics otherwise.
+func (s *Store) Turn(now time.Duration) []Effect {
+	if s.turn.running {
+		panic(errTurnTwice)
+	}
+	s.tick(now)
+	for {
+		effects := s.gather()
+		if s.ended() {
+			effects = s.finalEffects()
+		}
+		if len(effects) > 0 {
+			s.turn.running = true
+			s.stats.Turns++
+			return effects
+		}
+		if len(s.turn.processed) == 0 {
+			return nil
+		}
+		s.finishTurn() // the Ready of the peers had no effects
+	}
+}
+
+// Done reports that all effects of the last Turn are carried out, and that those in the background are started.
+func (s *Store) Done(now time.Duration) {
+	s.turn.running = false
+	s.advanceMerges()
+	s.finishTurn()
+	s.runCreated()
+	s.tick(now)
+}
+
+// finishTurn ends the current turn. Every processed peer knows that its work is done (Replica.Done), and is queued again if it
+// has more (HasReady). The next turn starts with empty work and no processed peers. Destroyed peers whose logs are removed are
+// forgotten (forgetDestroyed).
+func (s *Store) finishTurn() {
+	for _, p := range s.turn.processed {
+		p.Done()
+		if p.HasReady() {
+			s.enqueue(p)
+		}
+	}
+	s.turn.processed = s.turn.processed[:0]
+	s.turn.work.Reset()
+	s.forgetDestroyed()
+}
+
+// gather takes the Ready of each queued peer into one Work and returns its effects.
+func (s *Store) gather() []Effect {
+	if s.ended() {
+		return nil
+	}
+	w := &s.turn.work
+	w.Answers, s.answers = s.answers, nil
+	direct := len(w.Answers)
+	w.Discards, s.turn.refused = s.turn.refused, nil
+	s.tickNeighbours(w)
+	s.releasePromises(w)
+	queue := s.queue
+	s.queue = nil
+	for _, p := range queue {
+		p.queued = false
+		if s.byRegion[p.RegionID()] != p {
+			continue // it was destroyed, or its region was merged in this turn
+		}
+		if p.ReadyToDestroy() && len(s.waiting) == 0 && !p.Applying() {
+			s.destroyPeer(p, w)
+			continue
+		}
+		if p.awake && p.CanHibernate() {
+			s.hibernateLeader(p)
+		}
+		answered := len(w.Answers)
+		if err := p.Ready(w); err != nil {
+			s.fail(err)
+			s.abortTurn()
+			return nil
+		}
+		for i := answered; i < len(w.Answers); i++ {
+			w.Answers[i].RegionID = p.RegionID()
+		}
+		s.removeMerged(p, w)
+		s.requestApply(p)
+		s.turn.processed = append(s.turn.processed, p)
+		s.requestDataSync(p)
+	}
+	s.queue = append(queue[:0], s.queue...)
+	if err := s.addCreated(w); err != nil {
+		s.fail(err)
+		s.abortTurn()
+		return nil
+	}
+	s.gcLogs(w)
+	for i := range w.Answers[direct:] {
+		a := &w.Answers[direct+i]
+		a.Err = s.nameNeighbours(a.Err, 0)
+		if a.Read && a.Err == nil && s.byRegion[a.RegionID] == nil { // a merge in this turn changes or deletes the keys before the answer
+			a.Err, a.Term = &region.NotFoundError{RegionID: a.RegionID}, 0
+		}
+	}
+	s.delayPromises(w)
+	list := insertChecksums(s.effects(w), w.Checksums)
+	return s.startApply(s.startLogSync(list))
+}
+
+// insertChecksums inserts each checksum right after the write of its batch.
+func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
+	for _, c := range checksums {
+		list = slices.Insert(list, 1+slices.Index(list, Effect(WriteData{c.After})), Effect(Checksum(c)))
+	}
+	return list
+}
+
+// effects turns work into effects, in the order of the fields of replica.Work:
+//
+//	Publish    Revoked
+//	Send       Immediate ([Store.send])
+//	WriteLog   Log with its Durability, once for all regions; counted (countLogWrite)
+//	Send       Deferred ([Store.send])
+//	WriteData  one for each batch of Data; counted in stats.DataWrites
+//	Answer     Answers
+//	Publish    Views
+//	           background work ([Store.background])
+//
+// Empty effects are left out. In particular there is no WriteLog for an empty Log, whatever its Durability.
+func (s *Store) effects(w *replica.Work) []Effect {
+	var list []Effect
+	if len(w.Revoked) > 0 {
+		list = append(list, Publish{w.Revoked})
+	}
+	list = s.send(list, w.Immediate)
+	if w.Log.Len() > 0 {
+		list = append(list, WriteLog{&w.Log, w.Durability})
+		s.countLogWrite(w.Durability)
+	}
+	list = s.send(list, w.Deferred)
+	for _, b := range w.Data.Batches() {
+		list = append(list, WriteData{b})
+		s.stats.DataWrites++
+	}
+	if len(w.Answers) > 0 {
+		list = append(list, Answer{w.Answers})
+	}
+	if len(w.Views) > 0 {
+		list = append(list, Publish{w.Views})
+	}
+	return s.background(list, w)
+}
+
+// send appends a Send effect to list, unless there are no messages, and counts the messages.
+func (s *Store) send(list []Effect, messages []replica.Message) []Effect {
+	if len(messages) == 0 {
+		return list
+	}
+	s.stats.MessagesSent += uint64(len(messages))
+	return append(list, Send{messages})
+}
+
+func (s *Store) countLogWrite(d engine.Durability) {
+	s.stats.LogWrites++
+	if d == engine.Synced {
+		s.stats.LogSyncs++
+	}
+}
+
+// background appends the effects that run in the background and end with an event. A store that has ended starts nothing.
+func (s *Store) background(list []Effect, w *replica.Work) []Effect {
+	if s.ended() {
+		return list
+	}
+	list = s.startDataSync(list)
+	for _, stream := range w.Streams {
+		list = append(list, Stream(stream))
+		s.stats.SnapshotsSent++
+	}
+	for _, in := range w.Installs {
+		list = append(list, Install(in))
+		s.stats.SnapshotsTaken++
+	}
+	for _, file := range w.Discards {
+		list = append(list, Discard{file})
+	}
+	return list
+}
+
+// abortTurn drops the effects of a turn that will not be carried out completely, and keeps its answers for the next turn.
+// Answers that report success become unknownOutcome: the driver may not have written the data. Snapshots of streams that were
+// not started are closed.
+func (s *Store) abortTurn() {
+	for i := range s.turn.work.Streams {
+		_ = s.turn.work.Streams[i].Source.Close()
+	}
+	for _, a := range s.turn.work.Answers {
+		if a.Err == nil {
+			a.Err = s.unknownOutcome(a.Read)
+			a.Term = 0
+		}
+		s.answers = append(s.answers, a)
+	}
+	s.turn.work.Reset()
+	s.turn.processed = s.turn.processed[:0]
+	s.turn.running = false
+}
+
+// unknownOutcome returns the error of a request whose effects may not have been carried out.
+func (s *Store) unknownOutcome(read bool) error {
+	if read {
+		return &region.BusyError{Reason: s.reason()}
+	}
+	return &region.UndeterminedError{Reason: s.reason()}
+}
+
+func (s *Store) reason() string {
+	if s.err != nil {
+		return "the store has failed: " + s.err.Error()
+	}
+	return "the store is stopping"
+}
+
+// finalEffects returns the effects of a store that has ended: it revokes all leases, answers all pending requests, and returns
+// Stopped, once. After that it only answers requests that arrived too late.
+func (s *Store) finalEffects() []Effect {
+	w := &s.turn.work
+	w.Reset()
+	for _, p := range s.peers {
+		p.FailPending(s.reason(), w)
+		p.RevokeLease(w)
+	}
+	s.shared.Outgoing.Release()
+	s.peers, s.queue, s.byRegion = nil, nil, map[uint64]*peer{}
+	w.Answers = append(s.answers, w.Answers...)
+	s.answers = nil
+	list := s.effects(w)
+	if !s.stopped {
+		s.stopped = true
+		list = append(list, Stopped{s.err})
+	}
+	return list
+}

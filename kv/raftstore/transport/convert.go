@@ -1,0 +1,196 @@
+// Conversion between messages and frames of the wire.
+//
+// Only structs are copied. The data of raft entries is immutable, and the data of a decoded frame has no other owner. Each
+// entry's data has its own memory, so an entry doesn't keep its whole frame alive.
+
+package transport
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/proto/storepb"
+	"tinykv/raft"
+)
+
+// toWireType is the number of each type on the wire; 0: not sent as a message. The numbers never change.
+var toWireType = [...]storepb.MessageType{
+	raft.MsgProp:           storepb.MessageType_PROPOSE,
+	raft.MsgApp:            storepb.MessageType_APPEND,
+	raft.MsgAppResp:        storepb.MessageType_APPEND_RESPONSE,
+	raft.MsgVote:           storepb.MessageType_VOTE,
+	raft.MsgVoteResp:       storepb.MessageType_VOTE_RESPONSE,
+	raft.MsgPreVote:        storepb.MessageType_PRE_VOTE,
+	raft.MsgPreVoteResp:    storepb.MessageType_PRE_VOTE_RESPONSE,
+	raft.MsgHeartbeat:      storepb.MessageType_HEARTBEAT,
+	raft.MsgHeartbeatResp:  storepb.MessageType_HEARTBEAT_RESPONSE,
+	raft.MsgTimeoutNow:     storepb.MessageType_TIMEOUT_NOW,
+	raft.MsgTransferLeader: storepb.MessageType_TRANSFER_LEADER,
+	raft.MsgReadIndex:      storepb.MessageType_READ_INDEX,
+	raft.MsgReadIndexResp:  storepb.MessageType_READ_INDEX_RESPONSE,
+}
+
+// fromWireType is the inverse of toWireType; 0: unknown.
+var fromWireType = func() (types [len(toWireType)]raft.MessageType) {
+	for t, wire := range toWireType {
+		if wire != 0 {
+			types[wire] = raft.MessageType(t)
+		}
+	}
+	return types
+}()
+
+// toFrame makes a frame of valid messages (checkSendable). It shares the data of their entries.
+func toFrame(messages []replica.Message) *storepb.Frame { return new(frameArena).build(messages) }
+
+// FrameBytes returns the size of the encoded frame with these messages, without the headers of gRPC.
+func FrameBytes(messages []replica.Message) int { return proto.Size(toFrame(messages)) }
+
+// frameArena is the memory for the messages and entries of a frame. A stream uses one arena for all its frames.
+type frameArena struct {
+	messages []storepb.Message
+	entries  []storepb.Entry
+	pointers []*storepb.Entry
+}
+
+// build is like toFrame, but uses the memory of the arena, which must be empty. The frame is valid until reset.
+func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
+	entries := 0
+	for i := range messages {
+		entries += len(messages[i].Raft.Entries)
+	}
+	w.messages = slices.Grow(w.messages, len(messages))[:len(messages)]
+	w.entries, w.pointers = slices.Grow(w.entries, entries), slices.Grow(w.pointers, entries)
+	frame := &storepb.Frame{Messages: make([]*storepb.Message, len(messages))}
+	for i := range messages {
+		frame.Messages[i] = w.addMessage(i, &messages[i])
+	}
+	return frame
+}
+
+// reset empties the arena, so that the collector can free the data of the entries.
+func (w *frameArena) reset() {
+	clear(w.messages)
+	clear(w.entries)
+	w.messages, w.entries, w.pointers = w.messages[:0], w.entries[:0], w.pointers[:0]
+}
+
+func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
+	to, r := &w.messages[i], &m.Raft
+	to.RegionId = m.RegionID
+	to.FromPeer, to.ToPeer = m.From.ID, m.To.ID
+	to.ConfVer, to.Version = m.Epoch.ConfVer, m.Epoch.Version
+	to.Type, to.Reject, to.Force = toWireType[r.Type], r.Reject, r.Force
+	to.Term, to.Index, to.LogTerm = r.Term, r.Index, r.LogTerm
+	to.Commit, to.Hint, to.Context = r.Commit, r.Hint, r.Context
+	to.Entries, to.Incarnation = w.addEntries(r.Entries), m.Incarnation
+	if m.Range != nil {
+		to.Range = &storepb.KeyRange{Start: m.Range.Start, End: m.Range.End}
+	}
+	return to
+}
+
+func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
+	if len(entries) == 0 {
+		return nil
+	}
+	for _, e := range entries {
+		w.entries = append(w.entries, storepb.Entry{Type: storepb.EntryType(e.Type), Term: e.Term, Index: e.Index, Data: e.Data})
+		w.pointers = append(w.pointers, &w.entries[len(w.entries)-1])
+	}
+	return slices.Clip(w.pointers[len(w.pointers)-len(entries):])
+}
+
+// toMessages returns the messages of a frame from one store to another. It shares the data of the entries. Raft checks the
+// content of its messages later. If any other field is invalid, the error names it, and the frame must not be used.
+func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error) {
+	if n := len(frame.GetMessages()); n > maxFrameMessages {
+		return nil, fmt.Errorf("messages: %d in a frame, at most %d", n, maxFrameMessages)
+	}
+	entries := 0
+	for i, m := range frame.GetMessages() {
+		if err := checkMessage(m); err != nil {
+			return nil, fmt.Errorf("messages[%d]: %w", i, err)
+		}
+		entries += len(m.Entries)
+	}
+	messages := make([]replica.Message, len(frame.GetMessages()))
+	arena := make([]raft.Entry, entries)
+	for i, m := range frame.GetMessages() {
+		n := len(m.Entries)
+		messages[i] = toMessage(m, arena[:n:n], from, to)
+		arena = arena[n:]
+	}
+	return messages, nil
+}
+
+func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replica.Message {
+	for i, e := range m.Entries {
+		entries[i] = raft.Entry{Term: e.Term, Index: e.Index, Type: raft.EntryType(e.Type), Data: e.Data}
+	}
+	if len(entries) == 0 {
+		entries = nil
+	}
+	var keys *region.Range
+	if m.Range != nil {
+		keys = &region.Range{Start: m.Range.Start, End: m.Range.End}
+	}
+	return replica.Message{
+		RegionID: m.RegionId,
+		Range:    keys,
+		From:     region.Peer{ID: m.FromPeer, StoreID: from},
+		To:       region.Peer{ID: m.ToPeer, StoreID: to},
+		Epoch:    region.Epoch{ConfVer: m.ConfVer, Version: m.Version}, Incarnation: m.Incarnation,
+		Raft: raft.Message{
+			Type: fromWireType[m.Type], Reject: m.Reject, Force: m.Force,
+			From: m.FromPeer, To: m.ToPeer, Term: m.Term,
+			LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit, Hint: m.Hint, Context: m.Context,
+			Entries: entries,
+		},
+	}
+}
+
+// toChunk returns the chunk of a snapshot. Its content has its own checksums.
+func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
+	switch n := len(wire.GetData()); {
+	case n == 0:
+		return nil, fmt.Errorf("data: missing")
+	case n > snapshot.MaxChunkBytes:
+		return nil, fmt.Errorf("data: %d bytes, at most %d", n, snapshot.MaxChunkBytes)
+	}
+	return wire.Data, nil
+}
+
+// checkMessage returns an error for a message that can't be converted.
+func checkMessage(m *storepb.Message) error {
+	switch {
+	case m == nil:
+		return fmt.Errorf("missing")
+	case m.RegionId == 0 && m.Incarnation != 0 && m.FromPeer == 0 && m.ToPeer == 0 && m.Type == storepb.MessageType_HEARTBEAT:
+		return nil // a store heartbeat
+	case m.RegionId == 0:
+		return fmt.Errorf("region_id: 0")
+	case m.FromPeer == 0:
+		return fmt.Errorf("from_peer: 0")
+	case m.ToPeer == 0:
+		return fmt.Errorf("to_peer: 0")
+	case m.Type <= 0 || int(m.Type) >= len(fromWireType) || fromWireType[m.Type] == 0:
+		return fmt.Errorf("type: unknown, %d", m.Type)
+	case len(m.Entries) > maxEntries:
+		return fmt.Errorf("entries: %d of them, at most %d", len(m.Entries), maxEntries)
+	}
+	for i, e := range m.Entries {
+		switch {
+		case e == nil:
+			return fmt.Errorf("entries[%d]: missing", i)
+		case e.Type != storepb.EntryType_COMMAND && e.Type != storepb.EntryType_CONF_CHANGE:
+			return fmt.Errorf("entries[%d]: type: unknown, %d", i, e.Type)
+		}
+	}
+	return nil
+}

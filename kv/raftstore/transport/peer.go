@@ -1,0 +1,274 @@
+// peer: the goroutine and the stream to one other store.
+
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+)
+
+// peer sends to one store. Each frame has all messages that were queued while the previous one was being sent.
+type peer struct {
+	t     *Transport
+	store uint64
+	ready chan struct{} // the queue may have messages; capacity 1
+	wake  chan struct{} // ends the backoff; capacity 1
+
+	// Only the peer's goroutine uses these.
+	stream outboundStream // nil: not connected
+	opened time.Time
+	warned bool // it has logged that the store is unreachable
+
+	// Guarded by the transport's lock.
+	queue      queue
+	backoff    backoff
+	nextReport time.Time          // the earliest time of the next call of Unreachable
+	cancel     context.CancelFunc // ends the stream or the attempt to open it; may be nil
+}
+
+// outboundStream is a stream to another store.
+type outboundStream interface {
+	// send sends a frame, and waits while the receiver is slow. It does not keep the slice.
+	send(messages []replica.Message) error
+	// ended returns a channel that is closed when the receiver has ended the stream.
+	ended() <-chan struct{}
+	// err returns why the stream ended, after ended was closed or send has failed.
+	err() error
+	// close releases everything.
+	close()
+}
+
+// RefusedError means that another store refused a stream or a snapshot. If Busy is set, retry later. Otherwise an operator must
+// correct the configuration first, as Reason describes.
+type RefusedError struct {
+	Store  uint64
+	Busy   bool
+	Reason string
+}
+
+// Error implements error.
+func (e *RefusedError) Error() string { return fmt.Sprintf("store %d refused: %s", e.Store, e.Reason) }
+
+// run sends messages until the transport closes or the peer was idle for IdleTimeout.
+func (p *peer) run() {
+	defer p.closeStream()
+	idle := time.NewTimer(p.t.options.IdleTimeout)
+	defer idle.Stop()
+	for {
+		idle.Reset(p.t.options.IdleTimeout)
+		select {
+		case <-p.t.ctx.Done():
+			return
+		case <-idle.C:
+			if p.removeIdle() {
+				return
+			}
+		case <-p.streamEnded():
+			p.fail(p.stream.err())
+		case <-p.ready:
+			if err := p.deliver(); err != nil {
+				p.fail(err)
+			}
+		}
+	}
+}
+
+// streamEnded returns a channel that is closed when the stream ends, or nil if there is no stream.
+func (p *peer) streamEnded() <-chan struct{} {
+	if p.stream == nil {
+		return nil
+	}
+	return p.stream.ended()
+}
+
+// queueEmpty reports whether the queue is empty: its messages may have been dropped since the signal.
+func (p *peer) queueEmpty() bool {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	return len(p.queue.waiting) == 0
+}
+
+// removeIdle removes the peer from the transport, unless it has messages.
+func (p *peer) removeIdle() bool {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	if p.queue.messages > 0 {
+		return false
+	}
+	delete(p.t.peers, p.store)
+	return true
+}
+
+// deliver sends all queued messages, in as few frames as the limit allows.
+func (p *peer) deliver() error {
+	if p.queueEmpty() {
+		return nil
+	}
+	if err := p.connect(); err != nil {
+		return err
+	}
+	p.t.mu.Lock()
+	batch := p.queue.take() // after connect, to include messages that were queued during it
+	p.t.mu.Unlock()
+	rest := batch
+	for len(rest) > 0 {
+		n := frameLength(rest, p.t.options.FrameBytes)
+		if err := p.stream.send(rest[:n]); err != nil {
+			p.dropRest(batch, rest)
+			return err
+		}
+		p.sent(rest[:n])
+		rest = rest[n:]
+	}
+	p.dropRest(batch, nil)
+	return nil
+}
+
+func (p *peer) sent(frame []replica.Message) {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	before := p.queue.bytes
+	p.queue.release(frame)
+	p.t.stats.Sent.Frames++
+	p.t.stats.Sent.Messages += uint64(len(frame))
+	p.t.stats.Sent.Bytes += uint64(before - p.queue.bytes)
+}
+
+// dropRest drops the rest of a batch and recycles the memory of the batch.
+func (p *peer) dropRest(batch, rest []replica.Message) {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	p.t.stats.Dropped.Unreachable += uint64(len(rest))
+	p.queue.release(rest)
+	p.queue.recycle(batch)
+}
+
+// connect opens the stream if there is none.
+func (p *peer) connect() error {
+	if p.stream != nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(p.t.ctx)
+	if !p.setCancel(cancel) {
+		cancel()
+		return ErrCut
+	}
+	timer := time.AfterFunc(p.t.options.ConnectTimeout, cancel)
+	stream, err := p.open(ctx)
+	switch {
+	case err != nil && timer.Stop():
+		return err
+	case err != nil:
+		return fmt.Errorf("connect to store %d: no answer within %v: %w", p.store, p.t.options.ConnectTimeout, err)
+	}
+	p.stream, p.opened, p.warned = stream, time.Now(), false
+	if !timer.Stop() {
+		return fmt.Errorf("connect to store %d: no answer within %v", p.store, p.t.options.ConnectTimeout)
+	}
+	p.t.count(func(s *Stats) { s.Connected++ })
+	p.t.log.Info("connected", "to", p.store)
+	return nil
+}
+
+func (p *peer) open(ctx context.Context) (outboundStream, error) {
+	addr, err := p.t.resolve(ctx, p.store)
+	if err != nil {
+		return nil, err
+	}
+	return p.t.network.open(ctx, p.t.hello(p.store), addr)
+}
+
+// setCancel sets the function that Cut calls. It returns false if the store is cut off.
+func (p *peer) setCancel(cancel context.CancelFunc) bool {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	if p.t.cut[p.store] {
+		return false
+	}
+	p.cancel = cancel
+	return true
+}
+
+// cancelStream ends the stream; any goroutine may call it. The caller holds the lock.
+func (p *peer) cancelStream() {
+	if p.cancel != nil {
+		p.cancel()
+	}
+}
+
+func (p *peer) closeStream() {
+	p.t.mu.Lock()
+	p.cancelStream()
+	p.cancel = nil
+	p.t.mu.Unlock()
+	if p.stream != nil {
+		p.stream.close()
+		p.stream = nil
+	}
+}
+
+// fail drops the queued messages, notifies the handler, and waits for the backoff. The messages would be outdated when the store
+// is back, and raft repeats what it still needs.
+func (p *peer) fail(cause error) {
+	wasOpen := p.stream != nil
+	p.closeStream()
+	if p.t.ctx.Err() != nil {
+		return
+	}
+	level := slog.LevelDebug
+	if wasOpen || !p.warned {
+		level = slog.LevelWarn // once per outage
+	}
+	p.warned = true
+	pause := p.noteFailure(wasOpen, cause)
+	p.t.log.Log(p.t.ctx, level, "cannot reach a store, will retry", "to", p.store, "err", cause, "pause", pause)
+	timer := time.NewTimer(pause)
+	defer timer.Stop()
+	select {
+	case <-p.t.ctx.Done():
+	case <-timer.C:
+	case <-p.wake:
+	}
+}
+
+func (p *peer) noteFailure(wasOpen bool, cause error) (pause time.Duration) {
+	p.t.mu.Lock()
+	defer p.t.mu.Unlock()
+	s := &p.t.stats
+	s.Lost++
+	if refused := (*RefusedError)(nil); errors.As(cause, &refused) {
+		s.RefusedByPeers++
+	}
+	s.Dropped.Unreachable += uint64(p.queue.drop())
+	if wasOpen && time.Since(p.opened) > p.t.options.MaxBackoff {
+		p.backoff.reset() // the stream worked, so this is a new outage
+	}
+	select {
+	case <-p.wake: // discards a wake-up from before the failure
+	default:
+	}
+	pause = p.backoff.next()
+	if !p.t.cut[p.store] {
+		p.t.reportUnreachable(p)
+	}
+	return pause
+}
+
+// resolve returns the address of a store.
+func (t *Transport) resolve(ctx context.Context, store uint64) (string, error) {
+	addr, err := t.options.Resolver.Address(ctx, store)
+	if err != nil {
+		return "", fmt.Errorf("look up the address of store %d: %w", store, err)
+	}
+	return addr, nil
+}
+
+// hello returns the hello for a store.
+func (t *Transport) hello(to uint64) hello {
+	return hello{cluster: t.options.ClusterID, from: t.options.StoreID, to: to, version: protocolVersion}
+}

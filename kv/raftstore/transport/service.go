@@ -1,0 +1,240 @@
+// The gRPC network, from the side of the receiver.
+//
+// A call can wait for the network, for the handler, or for the end of an earlier session. Only the return of the call
+// interrupts a wait for the network. So the work is done in a second goroutine, and the call waits for it or for its context.
+
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/proto/storepb"
+)
+
+type service struct {
+	storepb.UnimplementedStoreServer
+	t *Transport
+}
+
+func registerService(g grpc.ServiceRegistrar, t *Transport) {
+	storepb.RegisterStoreServer(g, &service{t: t})
+}
+
+var (
+	// errMalformed ends a stream with an invalid frame or chunk.
+	errMalformed = errors.New("malformed")
+	// errHelloTimeout ends a stream that didn't begin with a hello in time.
+	errHelloTimeout = errors.New("no hello within the timeout")
+	// errTooMany refuses a stream because of maxInbound.
+	errTooMany = errors.New("this store has too many streams from other stores: are these stores of its cluster?")
+)
+
+type (
+	raftStream     = grpc.ClientStreamingServer[storepb.Frame, storepb.RaftDone]
+	snapshotStream = grpc.ClientStreamingServer[storepb.SnapshotChunk, storepb.SnapshotDone]
+)
+
+// Raft receives the raft messages of one store until either side ends the stream.
+func (s *service) Raft(stream raftStream) error {
+	done := new(storepb.RaftDone)
+	err := s.t.serve(stream.Context(), func(ctx context.Context, cancel context.CancelCauseFunc) (err error) {
+		done.Messages, err = s.t.receiveFrames(ctx, cancel, stream)
+		return err
+	})
+	if err != nil {
+		return toStatus(err)
+	}
+	return stream.SendAndClose(done)
+}
+
+// Snapshot receives one snapshot.
+func (s *service) Snapshot(stream snapshotStream) error {
+	err := s.t.serve(stream.Context(), func(ctx context.Context, cancel context.CancelCauseFunc) error {
+		return s.t.receiveChunks(ctx, cancel, stream)
+	})
+	if answer := toAnswer(err); answer != nil {
+		return stream.SendAndClose(answer)
+	}
+	return toStatus(err)
+}
+
+// serve runs the work of a call in its own goroutine. It returns the error of the work, or context.Cause if the context ends
+// first. Close waits for work that is still running.
+func (t *Transport) serve(
+	ctx context.Context, work func(ctx context.Context, cancel context.CancelCauseFunc) error,
+) error {
+	done, err := t.beginInbound()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := t.joinContext(ctx)
+	result := make(chan error, 1)
+	go func() {
+		defer done()
+		result <- work(ctx, cancel)
+	}()
+	defer cancel(nil)
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// receiveFrames passes frames to the handler until the stream ends, and returns the number of messages.
+func (t *Transport) receiveFrames(
+	ctx context.Context, cancel context.CancelCauseFunc, stream raftStream,
+) (messages uint64, err error) {
+	stop := t.startHelloTimeout(cancel, t.options.HelloTimeout)
+	frame, err := stream.Recv()
+	stop()
+	if err == io.EOF || err == nil && frame.Hello == nil {
+		return 0, t.malformed("hello: missing in the first frame")
+	}
+	if err != nil {
+		return 0, t.receiveError(err)
+	}
+	s, err := t.acceptSession(ctx, cancel, toHello(frame.Hello))
+	if err != nil {
+		return 0, err
+	}
+	defer s.end()
+	for frame.Hello = nil; err == nil; frame, err = stream.Recv() {
+		if err := t.receiveFrame(s, frame); err != nil {
+			return messages, err
+		}
+		messages += uint64(len(frame.Messages))
+	}
+	if err == io.EOF {
+		return messages, nil
+	}
+	return messages, t.receiveError(err)
+}
+
+// startHelloTimeout cancels a stream that has not sent its hello in time. stop ends the timeout.
+func (t *Transport) startHelloTimeout(cancel context.CancelCauseFunc, timeout time.Duration) (stop func() bool) {
+	return time.AfterFunc(timeout, func() {
+		t.count(func(s *Stats) { s.Refused.HelloTimeout++ })
+		cancel(errHelloTimeout)
+	}).Stop
+}
+
+func (t *Transport) receiveFrame(s *session, frame *storepb.Frame) error {
+	if frame.Hello != nil {
+		return t.malformed("hello: in a frame that is not the first")
+	}
+	messages, err := toMessages(frame, s.from, t.options.StoreID)
+	if err != nil {
+		return t.malformed(err.Error())
+	}
+	if !s.receive(messages) {
+		return context.Cause(s.ctx)
+	}
+	return nil
+}
+
+// receiveChunks reads the hello and passes the chunks to the handler.
+func (t *Transport) receiveChunks(
+	ctx context.Context, cancel context.CancelCauseFunc, stream snapshotStream,
+) error {
+	stop := t.startHelloTimeout(cancel, t.options.SnapshotStallTimeout) // the hello comes with the first chunk
+	first, err := stream.Recv()
+	stop()
+	if err == io.EOF || err == nil && first.Hello == nil {
+		return t.malformed("hello: missing in the first chunk")
+	}
+	if err != nil {
+		return t.receiveError(err)
+	}
+	h := toHello(first.Hello)
+	if err := t.checkHello(h); err != nil {
+		return err
+	}
+	first.Hello = nil
+	return t.receiveSnapshot(ctx, cancel, h.from, func() (snapshot.Chunk, error) {
+		wire, err := first, error(nil)
+		if first = nil; wire == nil {
+			wire, err = stream.Recv()
+		}
+		if err != nil {
+			return nil, t.receiveError(err)
+		}
+		return t.readChunk(wire)
+	})
+}
+
+func (t *Transport) readChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
+	if wire.Hello != nil {
+		return nil, t.malformed("hello: in a chunk that is not the first")
+	}
+	chunk, err := toChunk(wire)
+	if err != nil {
+		return nil, t.malformed(err.Error())
+	}
+	return chunk, nil
+}
+
+// malformed counts an invalid message and returns the error that ends its stream.
+func (t *Transport) malformed(what string) error {
+	t.count(func(s *Stats) { s.Refused.Malformed++ })
+	return fmt.Errorf("%w: %s", errMalformed, what)
+}
+
+// receiveError returns the error of a Recv. gRPC itself rejects bytes that don't decode, and messages that are too large.
+func (t *Transport) receiveError(err error) error {
+	if s := status.Convert(err); s.Code() == codes.Internal || s.Code() == codes.ResourceExhausted {
+		return t.malformed(s.Message())
+	}
+	return err
+}
+
+// toAnswer returns the response to a snapshot, or nil if err concerns the call and not the snapshot.
+func toAnswer(err error) *storepb.SnapshotDone {
+	switch {
+	case err == nil:
+		return &storepb.SnapshotDone{Outcome: storepb.SnapshotOutcome_TAKEN}
+	case errors.Is(err, errBusy):
+		return &storepb.SnapshotDone{Outcome: storepb.SnapshotOutcome_BUSY, Reason: err.Error()}
+	case statusCode(err) != codes.Unknown:
+		return nil
+	}
+	return &storepb.SnapshotDone{Outcome: storepb.SnapshotOutcome_REFUSED, Reason: err.Error()}
+}
+
+// toStatus returns the gRPC status for an error.
+func toStatus(err error) error {
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	return status.Error(statusCode(err), err.Error())
+}
+
+func statusCode(err error) codes.Code {
+	switch {
+	case errors.Is(err, errMalformed):
+		return codes.InvalidArgument
+	case errors.Is(err, errHelloTimeout):
+		return codes.DeadlineExceeded
+	case errors.Is(err, errTooMany):
+		return codes.ResourceExhausted
+	case errors.Is(err, errOtherCluster), errors.Is(err, errOtherStore), errors.Is(err, errOtherVersion):
+		return codes.FailedPrecondition
+	case errors.Is(err, errSuperseded):
+		return codes.Aborted
+	case errors.Is(err, ErrClosed), errors.Is(err, ErrCut), errors.Is(err, ErrSnapshotStalled):
+		return codes.Unavailable
+	case errors.Is(err, context.Canceled):
+		return codes.Canceled
+	}
+	return status.Code(err)
+}

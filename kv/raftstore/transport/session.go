@@ -1,0 +1,121 @@
+// session: the stream from one other store.
+
+package transport
+
+import (
+	"context"
+	"errors"
+
+	"tinykv/kv/raftstore/replica"
+)
+
+// errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old stream is broken.
+var errSuperseded = errors.New("a newer stream of the same store takes the place of this one")
+
+// session passes the messages of one stream to the handler. Each store has at most one.
+type session struct {
+	t      *Transport
+	from   uint64
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	done   chan struct{} // closed when this session and all earlier ones have made their last call of Receive
+}
+
+// acceptSession checks a hello and starts a session; the caller must end it. ctx and cancel belong to the stream. An earlier
+// session of the store is cancelled, and acceptSession waits until its last call of Receive has returned, so that old messages
+// never come after new ones.
+func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCauseFunc, h hello) (*session, error) {
+	if err := t.checkHello(h); err != nil {
+		return nil, err
+	}
+	s := &session{t: t, from: h.from, ctx: ctx, cancel: cancel, done: make(chan struct{})}
+	before, err := t.registerSession(s)
+	if err != nil {
+		return nil, err
+	}
+	if before != nil {
+		t.warnings.warn("a store has opened a second stream, so the first one was closed; if this repeats, two processes run as this "+
+			"store: stop one of them", s.from, nil)
+		<-before.done
+	}
+	return s, nil
+}
+
+// registerSession makes s the session of its store and returns the previous one.
+func (t *Transport) registerSession(s *session) (before *session, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed {
+		return nil, ErrClosed
+	}
+	t.running.Add(1)
+	before = t.sessions[s.from]
+	t.sessions[s.from] = s
+	t.wakePeer(s.from)
+	if before != nil {
+		t.stats.Refused.Superseded++
+		before.cancel(errSuperseded)
+	}
+	return before, nil
+}
+
+// checkHello returns why a hello is refused, and counts it.
+func (t *Transport) checkHello(h hello) error {
+	err := h.check(t.options.ClusterID, t.options.StoreID)
+	if err == nil {
+		return nil
+	}
+	t.count(func(s *Stats) {
+		switch {
+		case errors.Is(err, errOtherCluster):
+			s.Refused.Cluster++
+		case errors.Is(err, errOtherVersion):
+			s.Refused.Version++
+		default:
+			s.Refused.Store++
+		}
+	})
+	t.warnings.warn("refused a store", h.from, err)
+	return err
+}
+
+// receive passes the messages of a frame to the handler. It returns false if the session has ended.
+func (s *session) receive(messages []replica.Message) bool {
+	if s.ctx.Err() != nil {
+		return false
+	}
+	bytes := 0
+	for i := range messages {
+		bytes += sizeOf(&messages[i])
+	}
+	if s.countFrame(len(messages), bytes) && len(messages) > 0 {
+		s.t.handler.Receive(s.ctx, s.from, messages)
+	}
+	return true
+}
+
+// countFrame counts a frame. It returns false if the store is cut off: the frame must be dropped.
+func (s *session) countFrame(messages, bytes int) bool {
+	s.t.mu.Lock()
+	defer s.t.mu.Unlock()
+	if s.t.cut[s.from] {
+		s.t.stats.Cut += uint64(messages)
+		return false
+	}
+	received := &s.t.stats.Received
+	received.Frames++
+	received.Messages += uint64(messages)
+	received.Bytes += uint64(bytes)
+	return true
+}
+
+// end ends the session after its stream has ended.
+func (s *session) end() {
+	s.t.mu.Lock()
+	if s.t.sessions[s.from] == s {
+		delete(s.t.sessions, s.from)
+	}
+	s.t.mu.Unlock()
+	close(s.done)
+	s.t.running.Done()
+}

@@ -1,0 +1,250 @@
+// Snapshots that are being sent or received.
+//
+//	SendSnapshot ─ Source.Next ─► rate limit ─► chunk ─ flow control ─► next ─ ReceiveSnapshot
+//	             ◄────────────── taken, busy, or refused with a reason ──────────────
+//
+// Each side holds one chunk in memory.
+
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"tinykv/kv/raftstore/snapshot"
+)
+
+// snapshotBurstBytes is the burst of the rate limit.
+const snapshotBurstBytes = 1 << 20
+
+// ErrSnapshotStalled means that no chunk moved for Options.SnapshotStallTimeout.
+var ErrSnapshotStalled = errors.New("the snapshot stalled")
+
+// errBusy refuses a snapshot because of Options.SnapshotReceives.
+var errBusy = errors.New("too many snapshots are being received; send it again later")
+
+// Source returns the chunks of a snapshot, and then io.EOF; see snapshot.Source.
+type Source interface {
+	Next() (snapshot.Chunk, error)
+}
+
+// transfer is a snapshot in progress, in either direction.
+type transfer struct {
+	store  uint64
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	stall  *time.Timer
+	chunks uint64
+	bytes  uint64
+}
+
+func (x *transfer) cancelWith(cause error) { x.cancel(cause) }
+
+// beginTransfer registers a transfer, so that Cut and a stall cancel it. cancel must cancel ctx. The caller must call
+// endTransfer.
+func (t *Transport) beginTransfer(
+	ctx context.Context, cancel context.CancelCauseFunc, store uint64,
+) (*transfer, error) {
+	x := &transfer{store: store, ctx: ctx, cancel: cancel}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.closed:
+		return nil, ErrClosed
+	case t.cut[store]:
+		return nil, ErrCut
+	}
+	x.stall = time.AfterFunc(t.options.SnapshotStallTimeout, func() { x.cancelWith(ErrSnapshotStalled) })
+	t.running.Add(1)
+	t.transfers[x] = true
+	return x, nil
+}
+
+// chunkMoved counts a chunk and restarts the stall timer.
+func (t *Transport) chunkMoved(x *transfer, bytes int) {
+	x.chunks++
+	x.bytes += uint64(bytes)
+	x.stall.Reset(t.options.SnapshotStallTimeout)
+}
+
+func (t *Transport) endTransfer(x *transfer) {
+	x.stall.Stop()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.transfers, x)
+	t.running.Done()
+}
+
+// cause returns why the transfer was cancelled, if it was, and err otherwise.
+func (x *transfer) cause(err error) error {
+	if err != nil && err != io.EOF && x.ctx.Err() != nil {
+		return context.Cause(x.ctx)
+	}
+	return err
+}
+
+// count adds a finished transfer to the counters of its direction.
+func (x *transfer) count(to *Transfers, err error) {
+	to.Ongoing--
+	to.Chunks += x.chunks
+	to.Bytes += x.bytes
+	refused := (*RefusedError)(nil)
+	switch {
+	case err == nil:
+		to.Done++
+	case errors.Is(err, errBusy) || errors.As(err, &refused) && refused.Busy:
+		to.Busy++
+	default:
+		to.Failed++
+	}
+}
+
+// SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when the snapshot is durable
+// there. It waits for a free slot (Options.SnapshotSends), for a backoff if the store refused the last snapshot, and for the
+// shared rate limit. After an error the store keeps nothing. The caller closes source.
+// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, those of ctx, of source and of the network.
+func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
+	if err := t.sendSnapshot(ctx, to, source); err != nil {
+		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
+	}
+	return nil
+}
+
+func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) error {
+	ctx, cancel := t.joinContext(ctx)
+	defer cancel(nil)
+	if err := t.awaitSnapshotBackoff(ctx, to); err != nil {
+		return err
+	}
+	if err := t.sending.acquire(ctx, to); err != nil {
+		return err
+	}
+	defer t.sending.release(to)
+	x, err := t.beginTransfer(ctx, cancel, to)
+	if err != nil {
+		return err
+	}
+	defer t.endTransfer(x)
+	t.count(func(s *Stats) { s.SnapshotsSent.Ongoing++ })
+	err = x.cause(t.stream(x, source))
+	t.count(func(s *Stats) { x.count(&s.SnapshotsSent, err) })
+	t.updateSnapshotBackoff(to, err)
+	return err
+}
+
+// snapshotBackoff delays the next snapshot to a store that refused the last one: a snapshot is expensive to read and to send,
+// and the region's leader sends another one at once.
+type snapshotBackoff struct {
+	backoff backoff
+	until   time.Time
+}
+
+// awaitSnapshotBackoff waits until a store may be sent a snapshot again.
+func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) error {
+	t.mu.Lock()
+	pause := time.Duration(0)
+	if r := t.snapshotBackoffs[store]; r != nil {
+		pause = time.Until(r.until)
+	}
+	t.mu.Unlock()
+	timer := time.NewTimer(max(0, pause))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// updateSnapshotBackoff starts a store's next backoff after an error, and ends it after a success.
+func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.snapshotBackoffs[store]
+	switch {
+	case err == nil:
+		delete(t.snapshotBackoffs, store)
+		return
+	case errors.Is(err, ErrCut) || r == nil && len(t.snapshotBackoffs) >= maxPeers:
+		return
+	case r == nil:
+		first, most := t.options.SnapshotMinBackoff, t.options.SnapshotMaxBackoff
+		r = &snapshotBackoff{backoff: backoff{min: first, max: most, rand: rand.New(rand.NewPCG(t.options.Seed, store))}}
+		t.snapshotBackoffs[store] = r
+	}
+	r.until = time.Now().Add(r.backoff.next())
+}
+
+// stream opens the connection and sends the chunks.
+func (t *Transport) stream(x *transfer, source Source) error {
+	addr, err := t.resolve(x.ctx, x.store)
+	if err != nil {
+		return err
+	}
+	out, err := t.network.openSnapshot(x.ctx, t.hello(x.store), addr)
+	if err != nil {
+		return err
+	}
+	defer out.close()
+	for {
+		chunk, err := source.Next()
+		if err == io.EOF {
+			return out.finish()
+		}
+		if err != nil {
+			return err
+		}
+		if err := t.sendChunk(x, out, chunk); err == io.EOF {
+			return out.finish()
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// sendChunk waits for the rate limit and sends a chunk.
+func (t *Transport) sendChunk(x *transfer, out outboundSnapshot, chunk snapshot.Chunk) error {
+	size := len(chunk)
+	for rest := size; rest > 0; rest -= snapshotBurstBytes {
+		if err := t.limiter.WaitN(x.ctx, min(rest, snapshotBurstBytes)); err != nil {
+			return err
+		}
+	}
+	if err := out.send(chunk); err != nil {
+		return err
+	}
+	t.chunkMoved(x, size)
+	return nil
+}
+
+// receiveSnapshot passes a snapshot to the handler. next returns the chunks, and fails when ctx ends. cancel must cancel ctx.
+// The error is for the sender: errBusy, or why the snapshot was refused.
+func (t *Transport) receiveSnapshot(
+	ctx context.Context, cancel context.CancelCauseFunc, from uint64, next func() (snapshot.Chunk, error),
+) error {
+	if !t.receiving.tryAcquire(from) {
+		t.count(func(s *Stats) { s.SnapshotsReceived.Busy++ })
+		return errBusy
+	}
+	defer t.receiving.release(from)
+	x, err := t.beginTransfer(ctx, cancel, from)
+	if err != nil {
+		return err
+	}
+	defer t.endTransfer(x)
+	t.count(func(s *Stats) { s.SnapshotsReceived.Ongoing++ })
+	err = x.cause(t.handler.ReceiveSnapshot(ctx, from, func() (snapshot.Chunk, error) {
+		chunk, err := next()
+		if err == nil {
+			t.chunkMoved(x, len(chunk))
+		}
+		return chunk, x.cause(err)
+	}))
+	t.count(func(s *Stats) { x.count(&s.SnapshotsReceived, err) })
+	return err
+}

@@ -1,0 +1,217 @@
+// The history of a run, and what must be true of it.
+
+package txntest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/raft/rafttest"
+)
+
+// history is what the clients have seen, and what the store has committed.
+type history struct {
+	transactions []*transaction
+	reads        []observation
+	committed    map[uint64]map[string]uint64 // commit timestamps by start timestamp and key
+	err          error                        // the first broken invariant
+}
+
+// transaction is what a client wants to do, and what it knows about the outcome.
+type transaction struct {
+	startTS      uint64
+	pessimistic  bool
+	forUpdateTS  uint64
+	primary      []byte
+	writes       []write
+	acknowledged outcome
+	commitTS     uint64
+}
+
+// write is a key that a transaction writes. readTS is when it saw the key last: no other transaction may commit the key between
+// readTS and this transaction's commit.
+type write struct {
+	key    []byte
+	op     txn.Op
+	readTS uint64
+}
+
+type outcome uint8
+
+const (
+	unknown outcome = iota
+	committed
+	rolledBack
+)
+
+// observation is the result of a read.
+type observation struct {
+	key   string
+	ts    uint64
+	value string
+	found bool
+}
+
+// value returns what the transaction writes. About half of the transactions write a long value.
+func (t *transaction) value() []byte {
+	value := fmt.Append(nil, t.startTS)
+	if t.startTS/millisecond%2 == 0 {
+		value = bytes.Repeat(value, 30)
+	}
+	return value
+}
+
+func (t *transaction) keys() [][]byte {
+	var keys [][]byte
+	for _, w := range t.writes {
+		keys = append(keys, w.key)
+	}
+	return keys
+}
+
+func (t *transaction) text(mutations []txn.Mutation) string {
+	var text []byte
+	for _, m := range mutations {
+		text = fmt.Appendf(text, "%s%s ", []string{"", "", "delete ", "lock ", "insert "}[m.Op], m.Key)
+	}
+	return string(bytes.TrimSpace(text))
+}
+
+// fail records the first broken invariant.
+func (h *history) fail(invariant, format string, values ...any) {
+	if h.err == nil {
+		h.err = rafttest.Failure{Invariant: invariant, Text: readable(fmt.Sprintf(format, values...))}
+	}
+}
+
+// checkError fails the run if the error of a command isn't a documented one.
+func (h *history) checkError(command string, err error) {
+	for _, documented := range []any{
+		new(*txn.KeyIsLockedError), new(*txn.WriteConflictError), new(*txn.AlreadyExistError), new(*txn.TxnLockNotFoundError),
+		new(*txn.TxnNotFoundError), new(*txn.CommitTSExpiredError), new(*txn.CommittedError), new(*txn.PessimisticLockNotFoundError),
+		new(*txn.PessimisticLockRolledBackError),
+	} {
+		if err == nil || errors.As(err, documented) {
+			return
+		}
+	}
+	if !errors.Is(err, txn.ErrBadMutation) { // a late pessimistic lock
+		h.fail("errors", "%s: %v", command, err)
+	}
+}
+
+// recordCommits adds all versions of the store to the history.
+func (s *simulation) recordCommits() {
+	snap, err := s.engine.Snapshot()
+	if err != nil {
+		s.history.fail("errors", "take a snapshot: %v", err)
+		return
+	}
+	defer snap.Close()
+	err = mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		user, err := key.User()
+		if err != nil || v.Kind == mvcc.KindRollback {
+			return true, err
+		}
+		keys := s.history.committed[v.StartTS]
+		if keys == nil {
+			keys = map[string]uint64{}
+			s.history.committed[v.StartTS] = keys
+		}
+		if before, known := keys[string(user)]; known && before != v.CommitTS {
+			s.history.fail("atomic", "transaction %d is committed on %s at %d and at %d", v.StartTS, user, before, v.CommitTS)
+		}
+		keys[string(user)] = v.CommitTS
+		return true, nil
+	})
+	if err != nil {
+		s.history.fail("errors", "read all versions: %v", err)
+	}
+}
+
+// version is a committed change of a key.
+type version struct {
+	commitTS uint64
+	write
+	by *transaction
+}
+
+// check checks the whole history. All locks are resolved.
+func (h *history) check() {
+	versions := map[string][]version{}
+	for _, t := range h.transactions {
+		h.checkOutcome(t)
+		for _, w := range t.writes {
+			commitTS := h.committed[t.startTS][string(w.key)]
+			if commitTS == 0 {
+				continue
+			}
+			versions[string(w.key)] = append(versions[string(w.key)], version{commitTS, w, t})
+			if w.op == txn.OpInsert { // an insert implies a read that found no value
+				h.reads = append(h.reads, observation{key: string(w.key), ts: w.readTS})
+			}
+		}
+	}
+	for _, t := range h.transactions { // in a fixed order, so that the first failure is always the same
+		for _, w := range t.writes {
+			h.checkLostUpdates(versions[string(w.key)])
+		}
+	}
+	for _, o := range h.reads {
+		h.checkRead(o, versions[o.key])
+	}
+}
+
+// checkOutcome checks that a transaction is committed on all keys or none, and that its client was told the truth.
+func (h *history) checkOutcome(t *transaction) {
+	keys := h.committed[t.startTS]
+	for _, w := range t.writes {
+		commitTS := keys[string(w.key)]
+		if commitTS != keys[string(t.writes[0].key)] {
+			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)", t.startTS, commitTS, w.key,
+				keys[string(t.writes[0].key)], t.writes[0].key)
+		}
+		if t.acknowledged == committed && commitTS != t.commitTS {
+			h.fail("acknowledged", "the client was told that transaction %d is committed at %d; on %s it is committed at %d (0: not at all)",
+				t.startTS, t.commitTS, w.key, commitTS)
+		}
+		if t.acknowledged == rolledBack && commitTS > 0 {
+			h.fail("acknowledged", "the client was told that transaction %d is rolled back, but it is committed at %d on %s", t.startTS,
+				commitTS, w.key)
+		}
+	}
+}
+
+// checkLostUpdates checks the versions of one key.
+func (h *history) checkLostUpdates(versions []version) {
+	slices.SortFunc(versions, func(a, b version) int { return cmp.Compare(a.commitTS, b.commitTS) })
+	for i := 1; i < len(versions); i++ {
+		if before, after := versions[i-1], versions[i]; after.readTS < before.commitTS {
+			h.fail("lost update", "transaction %d has committed %s at %d; transaction %d has read it at %d and committed it at %d",
+				before.by.startTS, before.key, before.commitTS, after.by.startTS, after.readTS, after.commitTS)
+		}
+	}
+}
+
+// checkRead checks that a read returned the newest version at its timestamp. The versions are sorted.
+func (h *history) checkRead(o observation, versions []version) {
+	want := observation{key: o.key, ts: o.ts}
+	for _, v := range versions {
+		if v.commitTS > o.ts || v.op == txn.OpLock {
+			continue
+		}
+		want.found, want.value = v.op != txn.OpDelete, ""
+		if want.found {
+			want.value = string(v.by.value())
+		}
+	}
+	if o != want {
+		h.fail("snapshot", "a read of %s at %d returned %.40q, want %.40q (found %t, want %t)",
+			o.key, o.ts, o.value, want.value, o.found, want.found)
+	}
+}

@@ -1,0 +1,173 @@
+// Three replicas: our stores compared with etcd. Both sync their disks before every acknowledgement.
+
+package bench
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/tools/play"
+)
+
+const (
+	connections = 4      // between the clients and each server, for both systems
+	clusterKeys = 10_000 // number of keys that are read and written at random
+	benchLimit  = 30 * time.Minute
+)
+
+// system is a cluster of three replicas: our stores, or etcd.
+type system struct {
+	pids     []int // of all its processes
+	put      func(c int, key, value []byte) error
+	get      func(c int, key []byte) error // linearizable
+	getStale func(c int, key []byte) error // reads one member's local state; nil if not supported
+	// transact writes keys in one transaction, after reading them if w says so. It reports false after a write conflict.
+	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
+}
+
+// load writes all keys.
+func (s *system) load(b *testing.B) {
+	b.Helper()
+	var wait sync.WaitGroup
+	const loaders = 64
+	errs := make([]error, loaders)
+	for c := range loaders {
+		wait.Go(func() {
+			for i := c; i < clusterKeys && errs[c] == nil; i += loaders {
+				errs[c] = s.put(c, key(i), value())
+			}
+		})
+	}
+	wait.Wait()
+	for _, err := range errs {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+// startStores runs three stores until the benchmark ends, and loads the keys. Their scheduler is in this process.
+func startStores(b *testing.B, reads string) (unary, frames *system) {
+	b.Helper()
+	c := startCluster(b, reads)
+	unary, frames = stores(b, c, false), stores(b, c, true)
+	unary.load(b)
+	return unary, frames
+}
+
+func startCluster(b *testing.B, reads string) *play.Cluster {
+	b.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	c, err := play.Start(ctx, play.Config{
+		Dir: b.TempDir(), Stores: 3, Program: play.Program{Command: []string{binary}}, TickInterval: 100 * time.Millisecond,
+		// Each benchmark chooses its regions, so none splits by load.
+		Flags: []string{"--log-level", "error", "--reads", reads, "--region-split-qps", "0", "--with=" + *with, "--without=" + *without},
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+	return c
+}
+
+func pidsOf(c *play.Cluster) (pids []int) {
+	for _, s := range c.List(context.Background()) {
+		pids = append(pids, s.PID)
+	}
+	return pids
+}
+
+// newClient returns a client and a context, which end with the benchmark.
+func newClient(b *testing.B, cluster *play.Cluster, frames bool) (context.Context, *client.Client) {
+	b.Helper()
+	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: frames})
+	require.NoError(b, err)
+	b.Cleanup(func() { c.Close() })
+	ctx, cancel := context.WithTimeout(context.Background(), benchLimit)
+	b.Cleanup(cancel)
+	return ctx, c
+}
+
+// stores returns a system that reaches our stores by unary calls, or by frames of BatchCommands.
+func stores(b *testing.B, cluster *play.Cluster, frames bool) *system {
+	b.Helper()
+	ctx, c := newClient(b, cluster, frames)
+	raw := c.Raw()
+	return &system{
+		pids: pidsOf(cluster),
+		put:  func(_ int, key, value []byte) error { return raw.Put(ctx, key, value) },
+		get: func(_ int, key []byte) error {
+			_, found, err := raw.Get(ctx, key)
+			if err == nil && !found {
+				err = fmt.Errorf("key %s was loaded and is not found", key)
+			}
+			return err
+		},
+	}
+}
+
+var (
+	rounds  = flag.Int("rounds", 1, "how often BenchmarkCluster measures everything; its table has the medians")
+	with    = flag.String("with", "", "optimizations that the stores of a cluster turn on")
+	without = flag.String("without", "", "optimizations that they turn off")
+)
+
+// BenchmarkCluster measures puts and linearizable gets with three replicas. Every round runs all systems, one at a time, so that
+// an idle system doesn't disturb the one being measured:
+//
+//	etcd    a three-member etcd: put; get, which asks a quorum; stale, a serializable get from one member
+//	unary   our stores, leases on, one call each: put; get; log, a get that first commits a log entry
+//	frames  the same stores, many requests in a frame: put; get
+//	index   our stores, leases off, one call each: get, which asks a quorum as etcd's does
+//
+// At the end it prints the medians of all rounds as the table that doc/measurements.md has.
+func BenchmarkCluster(b *testing.B) {
+	var t table
+	for round := range *rounds {
+		b.Run(fmt.Sprint(round+1), func(b *testing.B) {
+			b.Run("etcd", func(b *testing.B) {
+				etcd := startEtcd(b)
+				t.measure(b, round, "etcd", "put", etcd, etcd.putSome)
+				t.measure(b, round, "etcd", "get", etcd, etcd.getSome)
+				t.measure(b, round, "etcd", "stale", etcd, func(c, n int) error { return etcd.getStale(c, some(c, n)) })
+			})
+			b.Run("lease", func(b *testing.B) {
+				unary, frames := startStores(b, "lease")
+				t.measure(b, round, "unary", "put", unary, unary.putSome)
+				t.measure(b, round, "frames", "put", frames, frames.putSome)
+				t.measure(b, round, "unary", "get", unary, unary.getSome)
+				t.measure(b, round, "frames", "get", frames, frames.getSome)
+				t.measure(b, round, "unary", "log", unary, unary.getThroughLog)
+			})
+			b.Run("index", func(b *testing.B) {
+				index, _ := startStores(b, "index")
+				t.measure(b, round, "index", "get", index, index.getSome)
+			})
+		})
+	}
+	fmt.Print(t.String())
+}
+
+// some returns one of the loaded keys. Consecutive values of n give keys that are far apart.
+func some(c, n int) []byte { return key((n*31 + c) % clusterKeys) }
+
+func (s *system) putSome(c, n int) error { return s.put(c, key(n%clusterKeys), value()) }
+
+func (s *system) getSome(c, n int) error { return s.get(c, some(c, n)) }
+
+// getThroughLog imitates a read through the log: it commits a write, and then reads.
+func (s *system) getThroughLog(c, n int) error {
+	k := some(c, n)
+	if err := s.put(c, []byte("read "+string(k)), nil); err != nil {
+		return err
+	}
+	return s.get(c, k)
+}

@@ -1,0 +1,218 @@
+// Many regions: their cost while idle, the time to restart a cluster, and their effect on puts.
+
+package bench
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"tinykv/kv/tools/play"
+)
+
+const (
+	manyRegions   = 1000
+	settleTime    = 15 * time.Second // time for idle regions to hibernate and for earlier work to finish
+	hibernateTime = 4 * time.Second
+	idleTime      = time.Minute // how long the processor time of idle stores is measured
+)
+
+// split divides the keys into a number of regions.
+func split(b *testing.B, c *play.Cluster, regions int) {
+	b.Helper()
+	var keys [][]byte
+	for i := 1; i < regions; i++ {
+		keys = append(keys, fmt.Appendf(nil, "%016x", uint64(i)*(math.MaxUint64/uint64(regions))))
+	}
+	splitAt(b, c, keys...)
+}
+
+// splitAt makes each key the start of a region.
+func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
+	b.Helper()
+	ctx, cl := newClient(b, c, false)
+	for done := 0; len(keys) > 0 && done < 100; {
+		var err error
+		_, done, err = cl.Scheduler().SplitRegions(ctx, keys)
+		require.NoError(b, err)
+	}
+}
+
+// heapOf returns what the stores of a cluster have on their heaps after a garbage collection, in KiB.
+func heapOf(b *testing.B, c *play.Cluster) (total float64) {
+	b.Helper()
+	ctx, cl := newClient(b, c, false)
+	infos, err := cl.Scheduler().Stores(ctx)
+	require.NoError(b, err)
+	get := func(addr, path string) string {
+		resp, err := http.Get("http://" + addr + path)
+		require.NoError(b, err)
+		defer resp.Body.Close()
+		data, err := io.ReadAll(resp.Body)
+		require.NoError(b, err)
+		return string(data)
+	}
+	for _, info := range infos {
+		get(info.Store.StatusAddress, "/debug/pprof/heap?gc=1")
+		_, rest, found := strings.Cut(get(info.Store.StatusAddress, "/metrics"), "\ngo_memstats_heap_alloc_bytes ")
+		require.True(b, found)
+		n, err := strconv.ParseFloat(strings.Fields(rest)[0], 64)
+		require.NoError(b, err)
+		total += n / 1024
+	}
+	return total
+}
+
+// BenchmarkIdleRegions measures three idle stores with one region, and three with a thousand. It measures both at the same time, because
+// the cost of waking a process varies a lot on a shared machine. Then it measures the time from a restart of all stores to the first answer.
+func BenchmarkIdleRegions(b *testing.B) {
+	small, c := startCluster(b, "lease"), startCluster(b, "lease")
+	stores(b, small, false).load(b)
+	s := stores(b, c, false)
+	s.load(b)
+	split(b, c, manyRegions)
+	smallPIDs, pids := pidsOf(small), pidsOf(c)
+	time.Sleep(settleTime)
+	one, many, begun := cpuOf(b, smallPIDs), cpuOf(b, pids), time.Now()
+	time.Sleep(idleTime)
+	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
+	b.ReportMetric(percent(cpuOf(b, smallPIDs)-one), "core-%-of-one-region")
+	b.ReportMetric(percent(cpuOf(b, pids)-many), fmt.Sprintf("core-%%-of-%d", manyRegions))
+	b.ReportMetric((heapOf(b, c)-heapOf(b, small))/(3*manyRegions), "KiB/replica")
+
+	ready, firstRead := restart(b, c, s)
+	b.ReportMetric(ready.Seconds(), "s-until-ready")
+	b.ReportMetric(firstRead.Seconds(), "s-until-first-read")
+	b.ReportMetric(cpuOf(b, pidsOf(c)).Seconds(), "core-s-until-first-read")
+	b.ReportMetric(0, "ns/op")
+}
+
+// restart kills all stores and starts them again. It returns the times until all are ready, and until the first read is answered.
+func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Duration) {
+	b.Helper()
+	for _, id := range c.Stores() {
+		require.NoError(b, c.Kill(id))
+	}
+	begun := time.Now()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	for _, id := range c.Stores() {
+		require.NoError(b, c.Restart(ctx, id))
+	}
+	ready = time.Since(begun)
+	require.NoError(b, s.getSome(0, 0))
+	return ready, time.Since(begun)
+}
+
+// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, and restarts all stores after every 100 MiB. A store reads its
+// whole raft log when it starts, so these times grow unless the logs are compacted.
+func BenchmarkRestartAfterWrites(b *testing.B) {
+	const restarts, clients, putsEach = 10, 100, 256
+	c := startCluster(b, "lease")
+	s := stores(b, c, true)
+	s.load(b)
+	split(b, c, manyRegions)
+	large := make([]byte, 4<<10)
+	var firstReads []time.Duration
+	for i := range restarts {
+		time.Sleep(hibernateTime) // all regions get a leader
+		var writers errgroup.Group
+		for client := range clients {
+			writers.Go(func() (err error) {
+				for n := 0; n < putsEach && err == nil; n++ {
+					err = s.put(client, key(client*putsEach+n), large)
+				}
+				return err
+			})
+		}
+		require.NoError(b, writers.Wait())
+		ready, firstRead := restart(b, c, s)
+		fmt.Printf("after %4d MiB: ready in %.1f s, first read after %.1f s\n", 100*(i+1), ready.Seconds(), firstRead.Seconds())
+		firstReads = append(firstReads, firstRead)
+	}
+	b.ReportMetric(slices.Max(firstReads).Seconds(), "s-until-first-read-at-most")
+	b.ReportMetric(0, "ns/op")
+}
+
+// layout is a number of regions, and where their leaders are.
+type layout struct {
+	regions int
+	leaders string // "together": on one store, like the leader of a single region; "spread": balanced, as by default
+}
+
+func (l layout) String() string { return fmt.Sprintf("%d-%s", l.regions, l.leaders) }
+
+// grantLeaders makes one store lead all regions, also future ones.
+func grantLeaders(b *testing.B, c *play.Cluster) {
+	b.Helper()
+	body := fmt.Sprintf(`{"name": "grant-leader-scheduler", "store_id": %d}`, c.Stores()[0])
+	resp, err := http.Post("http://"+c.SchedulerAddr()+"/pd/api/v1/schedulers", "application/json", strings.NewReader(body))
+	require.NoError(b, err)
+	require.NoError(b, resp.Body.Close())
+	require.Equal(b, http.StatusOK, resp.StatusCode)
+}
+
+// BenchmarkPutRegions measures puts that are spread over a hundred regions and over a thousand, by unary calls and in frames. With the
+// leaders together, only the number of regions changes. With the leaders spread, the clients also talk to three stores.
+//
+// Each layout has its own cluster of three stores. A cluster with one region is measured right before each of them, because the speed of a
+// shared machine changes within seconds. At the end it prints the medians of all rounds.
+func BenchmarkPutRegions(b *testing.B) {
+	layouts := []layout{{100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
+	ways := []string{"unary", "frames"}
+	start := func(l layout) map[string]*system {
+		c := startCluster(b, "lease")
+		if l.leaders == "together" {
+			grantLeaders(b, c)
+		}
+		byWay := map[string]*system{"unary": stores(b, c, false), "frames": stores(b, c, true)}
+		byWay["frames"].load(b)
+		split(b, c, l.regions)
+		return byWay
+	}
+	single, systems := start(layout{1, "together"}), map[layout]map[string]*system{}
+	for _, l := range layouts {
+		systems[l] = start(l)
+	}
+	time.Sleep(settleTime)
+	var t table
+	for round := range *rounds {
+		for _, l := range layouts {
+			for _, way := range ways {
+				t.measure(b, round, l.String()+"-baseline", way, single[way], single[way].putSome)
+				t.measure(b, round, l.String(), way, systems[l][way], systems[l][way].putSome)
+				time.Sleep(hibernateTime) // until then, the heartbeats of these regions would slow the next cluster down
+			}
+		}
+	}
+	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, busiest store |")
+	fmt.Println("|---|---|---|---|---|---|---|---|")
+	for _, way := range ways {
+		for _, clients := range []int{1, 100} {
+			for _, l := range layouts {
+				one, r := t.find(l.String()+"-baseline", way, clients), t.find(l.String(), way, clients)
+				if r == nil || one == nil {
+					continue // left out by -bench
+				}
+				both := func(cpu func(p pace) time.Duration) string {
+					return fmt.Sprintf("%.0f (%.0f)", r.median(func(round int) float64 { return micros(cpu(r.paces[round])) }),
+						one.median(func(round int) float64 { return micros(cpu(one.paces[round])) }))
+				}
+				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %s | %s |\n", way, clients, l.regions, l.leaders,
+					r.median(func(round int) float64 { return r.paces[round].rate }),
+					r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate }),
+					both(func(p pace) time.Duration { return p.servers }), both(func(p pace) time.Duration { return p.busiest }))
+			}
+		}
+	}
+}

@@ -1,0 +1,216 @@
+// Transactions: the three ways to commit compared with etcd's Txn, and a long scan.
+
+package bench
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc/memcomparable"
+)
+
+// workload says which keys the transactions of a benchmark use.
+type workload struct {
+	keys         int    // per transaction, taken from the two regions alternately
+	distribution string // uniform or zipfian
+	reads        bool   // a transaction reads its keys before it writes them
+}
+
+var (
+	workloads  = []workload{{1, "uniform", false}, {1, "uniform", true}, {1, "zipfian", true}, {4, "uniform", true}, {4, "zipfian", true}}
+	txnClients = []int{1, 16, 64}
+	modes      = []struct {
+		name string
+		mode client.CommitMode
+	}{{"two-phase", client.TwoPhase}, {"async", client.AsyncCommit}, {"one-phase", client.OnePhase}}
+)
+
+func (w workload) String() string {
+	if w.reads {
+		return fmt.Sprintf("update %d, %s", w.keys, w.distribution)
+	}
+	return fmt.Sprintf("write %d, %s", w.keys, w.distribution)
+}
+
+// chooser returns a function that draws a transaction's keys. The slice all is sorted, and each half of it is one region.
+func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
+	half := uint64(len(all) / 2)
+	random := rand.New(rand.NewPCG(uint64(seed), 0))
+	draw := func() uint64 { return random.Uint64N(half) }
+	if w.distribution == "zipfian" {
+		draw = rand.NewZipf(random, 1.01, 1, half-1).Uint64 // YCSB's exponent is 0.99; this generator needs more than 1
+	}
+	return func() (keys [][]byte) {
+		for len(keys) < w.keys {
+			k := all[uint64(len(keys)%2)*half+draw()]
+			if !slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(k, other) }) {
+				keys = append(keys, k)
+			}
+		}
+		return keys
+	}
+}
+
+// BenchmarkTransactions measures transactions with three replicas. An aborted transaction
+// is counted and not repeated. At the end it prints the medians of all rounds as the table that doc/measurements.md has.
+func BenchmarkTransactions(b *testing.B) {
+	var all [][]byte
+	for i := range clusterKeys {
+		all = append(all, key(i))
+	}
+	slices.SortFunc(all, bytes.Compare)
+	var t table
+	for round := range *rounds {
+		b.Run(fmt.Sprintf("%d/etcd", round+1), func(b *testing.B) {
+			etcd := startEtcd(b)
+			for _, w := range workloads {
+				for _, clients := range txnClients {
+					t.measureTransactions(b, round, "etcd", w, clients, all, etcd)
+				}
+			}
+		})
+		b.Run(fmt.Sprintf("%d/stores", round+1), func(b *testing.B) {
+			cluster := startCluster(b, "lease")
+			splitAt(b, cluster, memcomparable.Encode(all[len(all)/2]))
+			ctx, c := newClient(b, cluster, true)
+			write(b, ctx, c, all, value())
+			for _, w := range workloads {
+				for _, clients := range txnClients {
+					for _, m := range modes {
+						if m.mode == client.OnePhase && w.keys > 1 {
+							continue // keys of two regions can't commit in one phase
+						}
+						t.measureTransactions(b, round, m.name, w, clients, all, &system{transact: transactWith(ctx, c, m.mode)})
+					}
+				}
+			}
+		})
+	}
+	t.printTransactions()
+}
+
+// transactWith returns system.transact for our stores.
+func transactWith(ctx context.Context, c *client.Client, mode client.CommitMode) func(int, workload, [][]byte) (bool, error) {
+	return func(_ int, w workload, keys [][]byte) (bool, error) {
+		t, err := c.Begin(ctx)
+		if err != nil {
+			return false, err
+		}
+		defer t.Rollback()
+		t.Mode = mode
+		if w.reads {
+			if _, err := t.BatchGet(ctx, keys); err != nil {
+				return false, err
+			}
+		}
+		if err := setAll(t, keys, value()); err != nil {
+			return false, err
+		}
+		err = t.Commit(ctx)
+		if errors.As(err, new(*txn.WriteConflictError)) || errors.As(err, new(*txn.TxnLockNotFoundError)) {
+			return false, nil
+		}
+		return err == nil, err
+	}
+}
+
+func setAll(t *client.Txn, keys [][]byte, value []byte) error {
+	for _, k := range keys {
+		if err := t.Set(k, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write gives each key a new version.
+func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, value []byte) {
+	b.Helper()
+	for part := range slices.Chunk(keys, 500) {
+		require.NoError(b, c.Run(ctx, func(t *client.Txn) error { return setAll(t, part, value) }))
+	}
+}
+
+func (t *table) measureTransactions(b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system) {
+	b.Run(fmt.Sprintf("%s/%v/%d", name, w, clients), func(b *testing.B) {
+		choose := make([]func() [][]byte, clients)
+		for c := range choose {
+			choose[c] = w.chooser(c, all)
+		}
+		var aborts atomic.Int64
+		p := run(b, clients, func(c, _ int) error {
+			committed, err := s.transact(c, w, choose[c]())
+			if !committed {
+				aborts.Add(1)
+			}
+			return err
+		})
+		p.aborted = float64(aborts.Load()) / float64(b.N)
+		b.ReportMetric(100*p.aborted, "aborted-%")
+		t.row(name, w.String(), clients).paces[round] = p
+	})
+}
+
+// printTransactions prints a Markdown table. A cell has commits per second, the median latency, and the share of aborts.
+func (t *table) printTransactions() {
+	fmt.Println("| keys | clients | etcd | two-phase | async | one-phase |\n|---|---|---|---|---|---|")
+	for _, w := range workloads {
+		for _, clients := range txnClients {
+			fmt.Printf("| %v | %d |", w, clients)
+			for _, name := range []string{"etcd", "two-phase", "async", "one-phase"} {
+				if r := t.find(name, w.String(), clients); r != nil {
+					fmt.Printf(" %.0f/s, %.2f ms, %.0f %%",
+						r.median(func(round int) float64 { return r.paces[round].rate * (1 - r.paces[round].aborted) }),
+						r.median(func(round int) float64 { return micros(r.paces[round].p50) / 1000 }),
+						r.median(func(round int) float64 { return 100 * r.paces[round].aborted }))
+				}
+				fmt.Print(" |")
+			}
+			fmt.Println()
+		}
+	}
+}
+
+// BenchmarkScan measures how fast one transaction iterates over a million keys on three stores, when each key has one version and
+// when it has ten. Keys and values have 16 bytes.
+func BenchmarkScan(b *testing.B) {
+	keys := make([][]byte, 1_000_000)
+	for i := range keys {
+		keys[i] = fmt.Appendf(nil, "%016d", i)
+	}
+	ctx, c := newClient(b, startCluster(b, "lease"), false)
+	written := 0
+	for _, versions := range []int{1, 10} {
+		b.Run(fmt.Sprintf("%d-versions", versions), func(b *testing.B) {
+			for ; written < versions; written++ {
+				fmt.Printf("writing version %d of %d keys\n", written+1, len(keys))
+				write(b, ctx, c, keys, fmt.Appendf(nil, "%016d", written))
+			}
+			for b.Loop() {
+				found := 0
+				require.NoError(b, c.Run(ctx, func(t *client.Txn) error {
+					for _, err := range t.Iterate(ctx, client.ScanOptions{}) {
+						if err != nil {
+							return err
+						}
+						found++
+					}
+					return nil
+				}))
+				require.Equal(b, len(keys), found)
+			}
+			b.ReportMetric(float64(b.N*len(keys))/b.Elapsed().Seconds(), "keys/s")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}

@@ -1,0 +1,87 @@
+// etcd's own client, and three schedulers whose leader is killed.
+
+package interop_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+func etcdClient(t *testing.T, certificates *process.Certificates, schedulers ...string) *clientv3.Client {
+	t.Helper()
+	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt, TLS: certificates.Config()})
+	require.NoError(t, err)
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func TestEtcdClient(t *testing.T) {
+	server := start(t, "pebble")
+	etcd := etcdClient(t, nil, server.Scheduler)
+	ctx, cancel := context.WithTimeout(t.Context(), recovery)
+	defer cancel()
+
+	changes := etcd.Watch(ctx, "k")
+	lease, err := etcd.Grant(ctx, 60)
+	check(t, err)
+	_, err = etcd.Put(ctx, "k", "v", clientv3.WithLease(lease.ID))
+	check(t, err)
+	assert.Equal(t, "v", string((<-changes).Events[0].Kv.Value))
+	swap, err := etcd.Txn(ctx).If(clientv3.Compare(clientv3.Value("k"), "=", "v")).Then(clientv3.OpPut("k", "w")).Commit()
+	check(t, err)
+	assert.True(t, swap.Succeeded)
+	got, err := etcd.Get(ctx, "k")
+	check(t, err)
+	require.Len(t, got.Kvs, 1)
+	assert.Equal(t, "w", string(got.Kvs[0].Value))
+
+	check(t, etcd.Sync(ctx)) // replaces the endpoints with the members' addresses
+	assert.Equal(t, []string{"http://" + server.Scheduler}, etcd.Endpoints())
+}
+
+func TestClientsAndStoresFollowTheSchedulersLeader(t *testing.T) {
+	t.Parallel() // it mostly waits
+	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3})
+}
+
+// killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when the leader of the schedulers is killed.
+func killSchedulerLeaders(t *testing.T, o process.ClusterOptions) {
+	cluster := startClusterWith(t, o)
+	store := transactional(t, cluster.Schedulers()...)
+	etcd := etcdClient(t, o.TLS, cluster.Schedulers()...)
+	pd := store.GetPDClient()
+	last := uint64(0)
+	for range 2 {
+		_, leader, _ := strings.Cut(pd.GetLeaderURL(), "://")
+		cluster.KillScheduler(leader)
+		killed := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*recovery)
+		commitPairs(t, store, "k", "v")
+		t.Logf("the transaction took %v", time.Since(killed).Round(time.Millisecond))
+		at := begin(t, store).StartTS()
+		assert.Greater(t, at, last)
+		last = at
+		require.Eventually(t, func() bool {
+			_, err := etcd.Put(ctx, "k", "v")
+			return err == nil
+		}, recovery, 10*time.Millisecond)
+		// Stores report leaders, which the schedulers don't save.
+		require.Eventually(t, func() bool {
+			region, err := pd.GetRegion(ctx, []byte("k"))
+			return err == nil && region != nil && region.Leader.GetId() != 0
+		}, recovery, 10*time.Millisecond)
+		// The stores get ids for the new regions from the scheduler.
+		_, err := store.SplitRegions(ctx, [][]byte{[]byte(time.Now().String())}, false, nil)
+		check(t, err)
+		cancel()
+		check(t, cluster.StartSchedulers())
+	}
+}

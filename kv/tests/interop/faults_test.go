@@ -1,0 +1,218 @@
+// A client of three stores during faults: it continues by itself, no acknowledged write is lost, and no read is stale.
+
+package interop_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+// pause is how long a store is paused: several election timeouts, but less than the client's timeout for a silent connection.
+const pause = 4 * time.Second
+
+// faults happen one by one, under load.
+var faults = []struct {
+	name string
+	make func(t *testing.T, c *process.Cluster, l *load)
+}{
+	{"a_follower_is_killed", func(t *testing.T, c *process.Cluster, l *load) { killed(t, c, l, othersOf(c, leaderOf(t, c))[:1]) }},
+	{"the_leader_is_killed", func(t *testing.T, c *process.Cluster, l *load) { killed(t, c, l, []uint64{leaderOf(t, c)}) }},
+	{"two_of_three_are_killed", func(t *testing.T, c *process.Cluster, l *load) { restarted(t, c, othersOf(c, 1), c.Kill) }},
+	{"all_are_killed", func(t *testing.T, c *process.Cluster, l *load) { restarted(t, c, c.IDs(), c.Kill) }},
+	{"the_leader_is_stopped", func(t *testing.T, c *process.Cluster, l *load) {
+		restarted(t, c, []uint64{leaderOf(t, c)}, func(id uint64) { check(t, c.StopStore(id)) })
+	}},
+	{"all_are_stopped", func(t *testing.T, c *process.Cluster, l *load) {
+		restarted(t, c, c.IDs(), func(id uint64) { check(t, c.StopStore(id)) })
+	}},
+	{"leadership_is_transferred_repeatedly", func(t *testing.T, c *process.Cluster, l *load) {
+		for range 6 {
+			transfer(t, c)
+			t.Logf("the clients continued after %v", l.awaitProgress(t, recovery).Round(time.Millisecond))
+		}
+	}},
+	{"leadership_is_transferred_without_a_scheduler", func(t *testing.T, c *process.Cluster, l *load) {
+		c.KillScheduler(c.Scheduler)
+		transfer(t, c) // the client finds the leader only by the stores' hints
+		l.awaitProgress(t, recovery)
+		check(t, c.StartSchedulers())
+	}},
+	{"a_follower_is_paused", func(t *testing.T, c *process.Cluster, l *load) { paused(t, c, othersOf(c, leaderOf(t, c))[0]) }},
+	{"the_leader_is_paused", func(t *testing.T, c *process.Cluster, l *load) { paused(t, c, leaderOf(t, c)) }},
+	{"a_paused_leader_is_superseded", superseded},
+}
+
+func TestClientContinuesDuringFaults(t *testing.T) {
+	t.Parallel() // it mostly waits
+	cluster := startCluster(t)
+	l := startLoad(t, connect(t, cluster.Scheduler))
+	l.awaitProgress(t, recovery)
+	for _, fault := range faults {
+		t.Run(fault.name, func(t *testing.T) {
+			fault.make(t, cluster, l)
+			took := l.awaitProgress(t, recovery)
+			t.Logf("the clients continued %v after the end of the fault", took.Round(time.Millisecond))
+		})
+		if t.Failed() {
+			return
+		}
+	}
+	l.finish(t)
+	t.Logf("%d writes acknowledged, %d with undetermined outcome, %d reads", l.written(), l.unknown.Load(), l.reads.Load())
+}
+
+// killed kills stores, and restarts them when the clients have continued without them.
+func killed(t *testing.T, c *process.Cluster, l *load, ids []uint64) {
+	t.Helper()
+	for _, id := range ids {
+		c.Kill(id)
+	}
+	t.Logf("the clients continued after %v", l.awaitProgress(t, recovery).Round(time.Millisecond))
+	check(t, c.StartStores(ids...))
+}
+
+// restarted ends stores with end and starts them again.
+func restarted(t *testing.T, c *process.Cluster, ids []uint64, end func(id uint64)) {
+	t.Helper()
+	for _, id := range ids {
+		end(id)
+	}
+	check(t, c.StartStores(ids...))
+}
+
+// paused pauses a store. Its requests wait, and the other stores elect a leader. When it continues, it must notice that.
+func paused(t *testing.T, c *process.Cluster, id uint64) {
+	t.Helper()
+	check(t, c.Pause(id))
+	time.Sleep(pause) // the length of the fault
+	check(t, c.Resume(id))
+}
+
+// superseded pauses the leader until another store leads and has acknowledged writes. The clients of the load still send their
+// requests to the old leader. When it continues, it finds these requests before it hears from the new leader.
+func superseded(t *testing.T, c *process.Cluster, l *load) {
+	t.Helper()
+	old := leaderOf(t, c)
+	check(t, c.Pause(old))
+	leaderOf(t, c) // the new leader, because the old one doesn't respond
+	secret := &counter{key: []byte("secret")}
+	other := connect(t, c.Scheduler)
+	for n := range int64(20) {
+		secret.writers[0].begun.Store(n + 1)
+		check(t, other.Put(t.Context(), secret.key, fmt.Append(nil, 0, " ", n+1)))
+		secret.writers[0].acknowledged.Store(n + 1)
+	}
+	var readers sync.WaitGroup
+	for range loadReaders {
+		readers.Go(func() { l.check(secret) })
+	}
+	time.Sleep(500 * time.Millisecond) // the requests wait in the old leader's sockets
+	check(t, c.Resume(old))
+	readers.Wait()
+	l.check(secret)
+}
+
+// transfer transfers leadership to another store and waits for it. It asks again, because another transfer or an election can
+// get in the way.
+func transfer(t *testing.T, c *process.Cluster) {
+	t.Helper()
+	to := othersOf(c, leaderOf(t, c))[0]
+	eventually(t, recovery, fmt.Sprintf("store %d leads", to), func() bool {
+		from := leaderOf(t, c)
+		if from == to {
+			return true
+		}
+		if err := c.Transfer(t.Context(), from, to); err != nil {
+			t.Log(err)
+		}
+		return false
+	})
+}
+
+func leaderOf(t *testing.T, c *process.Cluster) uint64 {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), recovery)
+	defer cancel()
+	id, err := c.Leader(ctx)
+	check(t, err)
+	return id
+}
+
+// othersOf returns all stores except one, the next one first.
+func othersOf(c *process.Cluster, id uint64) (ids []uint64) {
+	n := uint64(len(c.IDs()))
+	for i := range n - 1 {
+		ids = append(ids, (id+i)%n+1)
+	}
+	return ids
+}
+
+// A swap depends on the value that the leader has read. If another leader writes it, it must read again.
+func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
+	t.Parallel() // it mostly waits
+	const goroutines, moves = 8, 10
+	cluster := startCluster(t)
+	client := connect(t, cluster.Scheduler)
+	client.SetAtomicForCAS(true)
+	key := []byte("counter")
+	check(t, client.Put(t.Context(), key, []byte("0")))
+	var stop atomic.Bool
+	var swapped, unknown atomic.Int64
+	increment := func() error {
+		old, err := client.Get(t.Context(), key)
+		if err != nil {
+			return err
+		}
+		var n int
+		if _, err := fmt.Sscan(string(old), &n); err != nil {
+			return err
+		}
+		switch _, done, err := client.CompareAndSwap(t.Context(), key, old, fmt.Append(nil, n+1)); {
+		case err != nil && strings.Contains(err.Error(), undetermined):
+			unknown.Add(1)
+		case err != nil:
+			return err
+		case done:
+			swapped.Add(1)
+		}
+		return nil
+	}
+	moved := make(chan struct{})
+	go func() {
+		defer close(moved)
+		defer stop.Store(true)
+		for range moves {
+			for wanted := swapped.Load() + 50; swapped.Load() < wanted && !stop.Load(); {
+				time.Sleep(5 * time.Millisecond)
+			}
+			transfer(t, cluster)
+		}
+	}()
+	together(t, goroutines, func(int) error {
+		for !stop.Load() {
+			if err := increment(); err != nil {
+				stop.Store(true)
+				return err
+			}
+		}
+		return nil
+	})
+	<-moved
+	value, err := client.Get(t.Context(), key)
+	check(t, err)
+	var n int64
+	_, err = fmt.Sscan(string(value), &n)
+	check(t, err)
+	assert.GreaterOrEqual(t, n, swapped.Load())
+	assert.LessOrEqual(t, n, swapped.Load()+unknown.Load())
+	t.Logf("%d swaps and %d with undetermined outcome, while leadership moved %d times", swapped.Load(), unknown.Load(), moves)
+}

@@ -1,0 +1,102 @@
+// A client during a restart of its server: it connects to the new process by itself, and no acknowledged write is lost.
+
+package interop_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/rawkv"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+// recovery is the limit for the client's first success after the restart. It backs off for up to 20 s.
+const recovery = 30 * time.Second
+
+func TestClientSurvivesRestart(t *testing.T) {
+	for _, engine := range engines {
+		t.Run(engine, func(t *testing.T) {
+			t.Parallel() // it mostly waits
+			t.Run("stopped", func(t *testing.T) {
+				restart(t, engine, func(server *process.Server) {
+					check(t, server.Stop())
+				})
+			})
+			t.Run("killed", func(t *testing.T) {
+				restart(t, engine, func(server *process.Server) {
+					server.Kill()
+				})
+			})
+		})
+	}
+}
+
+func restart(t *testing.T, engine string, end func(*process.Server)) {
+	options := process.Options{Dir: t.TempDir(), Engine: engine}
+	server := startWith(t, options)
+	client := connect(t, server.Scheduler)
+	cluster := client.ClusterID()
+
+	put(t, client, "before")
+	check(t, client.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
+	acknowledged := writeUntil(t, client, func() { end(server) })
+
+	options.Store, options.Scheduler, options.Status = server.Store, server.Scheduler, server.Status
+	startWith(t, options)
+	ctx, cancel := context.WithTimeout(t.Context(), recovery)
+	defer cancel()
+	value, err := client.Get(ctx, []byte("before"))
+	check(t, err)
+	assert.Equal(t, "value of before", string(value))
+	for i := range acknowledged {
+		key := numbered(i)
+		value, err := client.Get(ctx, key)
+		check(t, err)
+		assert.Equal(t, string(key), string(value), "write %d of %d was acknowledged before the end", i, acknowledged)
+	}
+	ttl, err := client.GetKeyTTL(ctx, []byte("mortal"))
+	check(t, err)
+	require.NotNil(t, ttl)
+	assert.NotZero(t, *ttl)
+	assert.LessOrEqual(t, *ttl, uint64(1000))
+	put(t, client, "after")
+	assert.Equal(t, cluster, connect(t, server.Scheduler).ClusterID())
+}
+
+// writeUntil writes numbered keys, ends the server meanwhile, and returns the number of acknowledged writes.
+func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
+	t.Helper()
+	const enough = 200
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	acknowledged := 0
+	warm := make(chan struct{})
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for ; ctx.Err() == nil; acknowledged++ {
+			if err := client.Put(ctx, numbered(acknowledged), numbered(acknowledged)); err != nil {
+				return
+			}
+			if acknowledged == enough {
+				close(warm)
+			}
+		}
+	}()
+	select {
+	case <-warm:
+	case <-time.After(recovery):
+		t.Errorf("%d writes took more than %v", enough, recovery)
+	}
+	end()
+	cancel()
+	<-stopped
+	return acknowledged
+}
+
+func numbered(i int) []byte { return fmt.Appendf(nil, "write-%06d", i) }

@@ -1,0 +1,143 @@
+// Regions split, move and merge while clients have them in their caches.
+
+package interop_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/pingcap/kvproto/pkg/metapb"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/tikv"
+	pd "github.com/tikv/pd/client"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+func TestRawClientWorksAcrossASplit(t *testing.T) {
+	cluster := startCluster(t)
+	client := connect(t, cluster.Scheduler)
+	const count = 1000
+	var keys, values [][]byte
+	for i := range count {
+		keys, values = append(keys, fmt.Appendf(nil, "split-%04d", i)), append(values, fmt.Append(nil, i))
+	}
+	check(t, client.BatchPut(t.Context(), keys, values))
+
+	placement, err := tikv.NewPDClient([]string{cluster.Scheduler})
+	check(t, err)
+	defer placement.Close()
+	split, err := placement.SplitRegions(t.Context(), [][]byte{keys[250], keys[500], keys[750]})
+	check(t, err)
+	assert.Equal(t, uint64(100), split.GetFinishedPercentage())
+	assert.Len(t, split.GetRegionsId(), 3)
+
+	got, err := client.BatchGet(t.Context(), keys)
+	check(t, err)
+	require.Equal(t, values, got)
+	scanned, _, err := client.Scan(t.Context(), keys[100], keys[900], count)
+	check(t, err)
+	assert.Equal(t, keys[100:900], scanned)
+	scanned, _, err = client.ReverseScan(t.Context(), keys[900], keys[100], count)
+	check(t, err)
+	assert.Len(t, scanned, 800)
+	sum, err := client.Checksum(t.Context(), nil, nil)
+	check(t, err)
+	assert.Equal(t, uint64(count), sum.TotalKvs)
+	check(t, client.Put(t.Context(), keys[600], []byte("new")))
+	value, err := client.Get(t.Context(), keys[600])
+	check(t, err)
+	assert.Equal(t, "new", string(value))
+	check(t, client.DeleteRange(t.Context(), keys[200], keys[800]))
+	scanned, _, err = client.Scan(t.Context(), nil, nil, count)
+	check(t, err)
+	assert.Len(t, scanned, 400)
+}
+
+// Raw clients and transactions go on while regions split, move to a fourth store, lose that store, and merge.
+func TestClientsContinueWhileRegionsChange(t *testing.T) {
+	cluster := startCluster(t)
+	fourth, err := cluster.AddStore()
+	check(t, err)
+	raw := startLoad(t, connect(t, cluster.Scheduler)) // in the last region
+	store := transactional(t, cluster.Scheduler)
+	transfers := openBank(t, store)
+	progress := func() {
+		t.Helper()
+		raw.awaitProgress(t, recovery)
+		transfers.awaitTransfers(20)
+	}
+	regionsNow := func() []*pd.Region {
+		t.Helper()
+		regions, err := store.GetPDClient().ScanRegions(t.Context(), nil, nil, 10)
+		check(t, err)
+		return regions
+	}
+
+	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3", "b"), false, nil)
+	check(t, err)
+	require.Len(t, created, 3)
+	progress()
+	regions := regionsNow()
+	require.Len(t, regions, 4)
+	for _, r := range regions {
+		lead(t, cluster, store, r.Meta.GetId(), fourth)
+		progress()
+	}
+	cluster.Kill(fourth)
+	progress()
+	check(t, cluster.StartStores(fourth))
+	for _, r := range regions[1:] {
+		eventually(t, 3*recovery, "the region merges", func() bool {
+			return try(t, cluster, "merge", r.Meta.GetId(), regions[0].Meta.GetId()) ||
+				bytes.Equal(regionsNow()[0].Meta.GetEndKey(), r.Meta.GetEndKey()) // a merge can succeed after an error
+		})
+		progress()
+	}
+	assert.Len(t, regionsNow(), 1)
+	transfers.close()
+	raw.finish(t)
+}
+
+// lead makes a store the leader of a region. It first moves a replica to the store if necessary.
+func lead(t *testing.T, cluster *process.Cluster, store *tikv.KVStore, region, to uint64) {
+	t.Helper()
+	eventually(t, 3*recovery, fmt.Sprintf("store %d leads region %d", to, region), func() bool {
+		r, err := store.GetPDClient().GetRegionByID(t.Context(), region)
+		check(t, err)
+		if !slices.ContainsFunc(r.Meta.Peers, func(p *metapb.Peer) bool { return p.GetStoreId() == to }) {
+			try(t, cluster, "move", region, r.Meta.Peers[0].GetStoreId(), to)
+			return false
+		}
+		return try(t, cluster, "transfer", region, to)
+	})
+}
+
+// try runs a command of our shell. It can fail, because the scheduler moves replicas and leaders, too.
+func try(t *testing.T, cluster *process.Cluster, command ...any) bool {
+	t.Helper()
+	err := cluster.Shell(t.Context(), command...)
+	if err != nil {
+		t.Log(err)
+	}
+	return err == nil
+}
+
+func TestSplitRegionsAreScattered(t *testing.T) {
+	cluster := startCluster(t)
+	store, table := transactional(t, cluster.Scheduler), int64(7)
+	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true, &table)
+	check(t, err)
+	require.Len(t, created, 5)
+	leaders := map[uint64]int{}
+	for _, id := range created {
+		check(t, store.WaitScatterRegionFinish(t.Context(), id, 0))
+		region, err := store.GetPDClient().GetRegionByID(t.Context(), id)
+		check(t, err)
+		leaders[region.Leader.StoreId]++
+	}
+	assert.Len(t, leaders, 3, "each store leads some: %v", leaders)
+}

@@ -1,0 +1,102 @@
+// Clusters with TLS. TiKV's transactional client has its certificates in a global variable, so these tests don't run in parallel.
+
+package interop_test
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/config"
+	"github.com/tikv/client-go/v2/rawkv"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+func newCertificates(t *testing.T) *process.Certificates {
+	t.Helper()
+	c, err := process.NewCertificates(t.Context(), programs, filepath.Join(t.TempDir(), "tls"))
+	require.NoError(t, err)
+	return c
+}
+
+// useTLS returns new certificates, which transactional clients use until the test ends.
+func useTLS(t *testing.T) *process.Certificates {
+	t.Helper()
+	c := newCertificates(t)
+	t.Cleanup(config.UpdateGlobal(func(global *config.Config) { global.Security = config.NewSecurity(c.CA, c.Cert, c.Key, nil) }))
+	return c
+}
+
+func TestClientsAndStoresFollowTheSchedulersLeaderWithTLS(t *testing.T) {
+	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3, TLS: useTLS(t)})
+}
+
+func TestClientsAndStoresFollowTheSchedulersLeaderWithAnExternalEtcd(t *testing.T) {
+	c := useTLS(t)
+	etcd, kill, err := process.StartEtcd(t.Context(), t.TempDir(), c)
+	require.NoError(t, err)
+	t.Cleanup(kill)
+	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 2, Etcd: etcd, TLS: c})
+}
+
+func TestRawClientUsesAStandaloneStoreWithTLS(t *testing.T) {
+	c := newCertificates(t)
+	server := startWith(t, process.Options{Dir: t.TempDir(), TLS: c})
+	client, err := rawkv.NewClient(t.Context(), []string{server.Scheduler}, config.NewSecurity(c.CA, c.Cert, c.Key, nil))
+	require.NoError(t, err)
+	defer client.Close()
+	assert.NoError(t, client.Put(t.Context(), []byte("k"), []byte("v")))
+}
+
+func TestClusterWithTLS(t *testing.T) {
+	ours := useTLS(t)
+	cluster := startClusterWith(t, process.ClusterOptions{Schedulers: 3, TLS: ours})
+
+	t.Run("stores_reach_the_deadlock_detector", func(t *testing.T) { testDeadlockOverTwoStores(t, cluster) })
+
+	t.Run("shell_writes_splits_and_transfers", func(t *testing.T) {
+		for _, command := range [][]any{{"put", "k", "v"}, {"split", "m"}, {"transfer", 1, 2}, {"transfer", 1, 3}} {
+			check(t, cluster.Shell(t.Context(), command...))
+		}
+	})
+
+	t.Run("every_port_refuses_clients_without_a_certificate_of_the_CA", func(t *testing.T) {
+		for want, certificates := range map[string][]tls.Certificate{
+			"certificate required": nil, "unknown certificate authority": newCertificates(t).Config().Certificates,
+		} {
+			client := ours.Config()
+			client.ServerName, client.Certificates = "127.0.0.1", certificates
+			for _, address := range cluster.Listeners() {
+				_, err := io.ReadAll(tls.Client(dial(t, address), client))
+				assert.ErrorContains(t, err, want, address)
+			}
+		}
+	})
+
+	t.Run("every_port_refuses_plain_requests", func(t *testing.T) {
+		for _, request := range []string{"GET /metrics HTTP/1.0\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"} {
+			for _, address := range cluster.Listeners() {
+				conn := dial(t, address)
+				_, err := io.WriteString(conn, request)
+				check(t, err)
+				response, _ := io.ReadAll(conn) // the server may reset the connection
+				assert.Regexp(t, `^$|to an HTTPS server`, string(response), address)
+			}
+		}
+	})
+}
+
+func dial(t *testing.T, address string) net.Conn {
+	t.Helper()
+	conn, err := net.DialTimeout("tcp", address, prompt)
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	require.NoError(t, conn.SetDeadline(time.Now().Add(prompt)))
+	return conn
+}

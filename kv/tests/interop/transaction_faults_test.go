@@ -1,0 +1,86 @@
+// Faults in the middle of a transaction: its region splits, its leader changes, its stores die. The client goes on and commits.
+
+package interop_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/kv"
+	"github.com/tikv/client-go/v2/tikv"
+	"github.com/tikv/client-go/v2/txnkv/transaction"
+
+	"tinykv/kv/tests/interop/process"
+)
+
+// transactionFaults are faults in a cluster of three stores. Each returns a function that ends the fault, or nil.
+var transactionFaults = []struct {
+	name string
+	make func(t *testing.T, c *process.Cluster, store *tikv.KVStore, key string) (end func())
+}{
+	{"the region splits", func(t *testing.T, _ *process.Cluster, store *tikv.KVStore, key string) func() {
+		created, err := store.SplitRegions(t.Context(), keysOf(key), false, nil)
+		require.NoError(t, err)
+		require.Len(t, created, 1)
+		return nil
+	}},
+	{"leadership moves", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
+		transfer(t, c)
+		return nil
+	}},
+	{"the leader is killed", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
+		leader := leaderOf(t, c)
+		c.Kill(leader)
+		return func() { check(t, c.StartStores(leader)) }
+	}},
+	{"all stores are killed", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
+		restarted(t, c, c.IDs(), c.Kill)
+		return nil
+	}},
+}
+
+func TestTransactionsSurviveFaults(t *testing.T) {
+	cluster := startCluster(t)
+	store := transactional(t, cluster.Scheduler)
+	for _, fault := range transactionFaults {
+		for _, before := range []string{"prewrite", "commit"} {
+			t.Run(fault.name+" before "+before, func(t *testing.T) {
+				prefix := fmt.Sprintf("%s/%s/", fault.name, before)
+				written := keysOf(prefix+"a", prefix+"m", prefix+"z")
+				txn := begin(t, store)
+				txn.SetPessimistic(before == "prewrite") // its locks must outlive the fault
+				if txn.IsPessimistic() {
+					check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()), written...))
+				}
+				for _, key := range written {
+					check(t, txn.Set(key, []byte("new")))
+				}
+				var end func()
+				if before == "prewrite" {
+					end = fault.make(t, cluster, store, prefix+"m")
+					check(t, txn.Commit(t.Context()))
+				} else {
+					committer, err := transaction.TxnProbe{KVTxn: txn}.NewCommitter(0)
+					check(t, err)
+					check(t, committer.PrewriteAllMutations(t.Context()))
+					end = fault.make(t, cluster, store, prefix+"m")
+					ts, err := store.CurrentTimestamp("global")
+					check(t, err)
+					committer.SetCommitTS(ts)
+					check(t, committer.CommitMutations(t.Context()))
+					committer.CloseTTLManager()
+				}
+				reader := begin(t, store)
+				for _, key := range written {
+					assert.Equal(t, "new", get(t, reader, string(key)))
+				}
+				if end != nil {
+					end()
+				}
+			})
+		}
+	}
+}

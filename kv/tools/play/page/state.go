@@ -1,0 +1,257 @@
+// State: what the page draws.
+
+package page
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/play"
+	"tinykv/kv/tools/shell"
+	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/server"
+)
+
+// State is the state of a cluster.
+type State struct {
+	Stores  []Store  `json:"stores"`  // by id
+	Regions []Region `json:"regions"` // in key order
+}
+
+// Store is a store, also while its process is dead.
+type Store struct {
+	ID    uint64 `json:"id"`
+	State string `json:"state"` // of play.Store
+	Cut   bool   `json:"cut"`
+	Drain bool   `json:"drain"` // its replicas have to leave
+}
+
+// Region is a region. Its keys are in the form that the shell reads; "" is the start or the end of the key space.
+type Region struct {
+	ID     uint64 `json:"id"`
+	Start  string `json:"start"`
+	End    string `json:"end"`
+	Split  string `json:"split"`  // a key in the middle; "" if there is none
+	Leader uint64 `json:"leader"` // the store that leads; 0: none does
+	Peers  []Peer `json:"peers"`  // by store
+	Size   uint64 `json:"size"`   // bytes, an estimate of the leader
+	Quorum bool   `json:"quorum"` // a majority of the voters respond and reach each other
+
+	keys region.Range
+}
+
+// Peer is a replica of a region.
+type Peer struct {
+	Store   uint64 `json:"store"`
+	Learner bool   `json:"learner"` // it has no vote, because it still receives the data
+}
+
+// newState combines what the scheduler knows of the regions with what the stores say of their replicas. Only the stores know at once
+// that a leader is lost.
+func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
+	s := State{Stores: []Store{}, Regions: []Region{}}
+	connected := map[uint64]bool{}
+	reports := map[[2]uint64]admin.RegionStatus{} // by store and region
+	for _, store := range stores {
+		s.Stores = append(s.Stores, Store{ID: store.ID, State: store.State, Cut: store.Cut})
+		connected[store.ID] = store.State == "alive" && !store.Cut
+		for _, r := range store.Status.Regions {
+			reports[[2]uint64{store.ID, r.ID}] = r
+		}
+	}
+	leaders := play.Leaders(stores)
+	for _, info := range regions {
+		keys := region.Range{
+			Start: shell.DecodeBoundary(api, info.Region.Range.Start), End: shell.DecodeBoundary(api, info.Region.Range.End),
+		}
+		leader := leaders[info.Region.ID]
+		report := reports[[2]uint64{leader, info.Region.ID}]
+		r := Region{ID: info.Region.ID, Start: keyText(keys.Start), End: keyText(keys.End), Split: keyText(middle(keys)), Leader: leader,
+			Size: report.Size, Peers: []Peer{}, keys: keys}
+		voters, responding := 0, 0
+		for _, p := range info.Region.Peers {
+			learner := slices.Contains(report.Learners, p.StoreID)
+			r.Peers = append(r.Peers, Peer{Store: p.StoreID, Learner: learner})
+			if !learner {
+				voters++
+			}
+			if !learner && connected[p.StoreID] {
+				responding++
+			}
+		}
+		slices.SortFunc(r.Peers, func(a, b Peer) int { return int(a.Store) - int(b.Store) })
+		r.Quorum = responding > voters/2
+		s.Regions = append(s.Regions, r)
+	}
+	return s
+}
+
+// markDrained marks the stores that are being drained, which only the scheduler knows.
+func (s State) markDrained(stores []scheduler.StoreInfo) {
+	for i := range s.Stores {
+		s.Stores[i].Drain = slices.ContainsFunc(stores, func(info scheduler.StoreInfo) bool {
+			return info.Store.ID == s.Stores[i].ID && info.Store.State == scheduler.Offline
+		})
+	}
+}
+
+func keyText(key []byte) string {
+	if len(key) == 0 {
+		return ""
+	}
+	return shell.Quote(key)
+}
+
+// middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a digit.
+func middle(keys region.Range) []byte {
+	var key []byte
+	bounded := len(keys.End) > 0 // key is a prefix of the end
+	for i := 0; ; i++ {
+		low, high := 0, 256 // the next byte, if it is the last: at least low, less than high
+		if i < len(keys.Start) {
+			low = int(keys.Start[i]) + 1
+		}
+		if bounded && i == len(keys.End) {
+			return nil
+		}
+		if bounded {
+			high = int(keys.End[i])
+		}
+		for _, choice := range [][2]int{{'a', 'z' + 1}, {'0', '9' + 1}} {
+			if from, to := max(low, choice[0]), min(high, choice[1]); from < to {
+				return append(key, byte((from+to)/2))
+			}
+		}
+		next := byte(0)
+		if i < len(keys.Start) {
+			next = keys.Start[i]
+		}
+		key = append(key, next)
+		bounded = bounded && next == keys.End[i]
+	}
+}
+
+// reasons describes why the scheduler started each operator that is newer than after. It also returns the time for the next call.
+func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
+	var lines eventLines
+	last := after
+	for _, started := range operators {
+		if started.At.After(after) {
+			lines.add("region", started.Operator.RegionID, fmt.Sprintf("the scheduler starts a change (%s)", started.Operator.Reason))
+			last = started.At
+		}
+	}
+	return lines.text(), last
+}
+
+// changes says in words what has happened between two states, one line for each kind of event.
+func changes(before, after State) []string {
+	var lines eventLines
+	for _, s := range after.Stores {
+		i := slices.IndexFunc(before.Stores, func(old Store) bool { return old.ID == s.ID })
+		switch {
+		case i < 0:
+			lines.add("store", s.ID, "joins")
+		case before.Stores[i].State != s.State:
+			lines.add("store", s.ID, s.State)
+		case before.Stores[i].Cut && !s.Cut:
+			lines.add("store", s.ID, "reaches the others again")
+		case !before.Stores[i].Cut && s.Cut:
+			lines.add("store", s.ID, "cut off from the others")
+		}
+	}
+	for _, r := range after.Regions {
+		if old, existed := before.region(r.ID); existed {
+			lines.addRegion(old, r)
+		} else if parent, known := before.regionOf(r.keys.Start); known {
+			lines.add("region", r.ID, fmt.Sprintf("split from region %d", parent.ID))
+		}
+	}
+	for _, r := range before.Regions {
+		if _, exists := after.region(r.ID); exists {
+			continue
+		}
+		if target, known := after.regionOf(r.keys.Start); known {
+			lines.add("region", r.ID, fmt.Sprintf("merged into region %d", target.ID))
+		}
+	}
+	return lines.text()
+}
+
+func (s State) region(id uint64) (Region, bool) {
+	i := slices.IndexFunc(s.Regions, func(r Region) bool { return r.ID == id })
+	if i < 0 {
+		return Region{}, false
+	}
+	return s.Regions[i], true
+}
+
+// regionOf returns the region of a key.
+func (s State) regionOf(key []byte) (Region, bool) {
+	i := slices.IndexFunc(s.Regions, func(r Region) bool { return r.keys.Contains(key) })
+	if i < 0 {
+		return Region{}, false
+	}
+	return s.Regions[i], true
+}
+
+// eventLines collects events. Regions with the same event share a line: a dead store may have led hundreds.
+type eventLines struct {
+	events []event
+}
+
+type event struct {
+	kind, what string
+	ids        []uint64
+}
+
+func (l *eventLines) add(kind string, id uint64, what string) {
+	for i, e := range l.events {
+		if e.kind == kind && e.what == what {
+			l.events[i].ids = append(e.ids, id)
+			return
+		}
+	}
+	l.events = append(l.events, event{kind: kind, what: what, ids: []uint64{id}})
+}
+
+func (l *eventLines) addRegion(old, r Region) {
+	switch {
+	case r.Leader == old.Leader:
+	case r.Leader == 0:
+		l.add("region", r.ID, fmt.Sprintf("store %d no longer leads", old.Leader))
+	case old.Leader == 0:
+		l.add("region", r.ID, fmt.Sprintf("store %d leads", r.Leader))
+	default:
+		l.add("region", r.ID, fmt.Sprintf("leader moves from store %d to store %d", old.Leader, r.Leader))
+	}
+	for _, p := range r.Peers {
+		i := slices.IndexFunc(old.Peers, func(o Peer) bool { return o.Store == p.Store })
+		switch {
+		case i < 0 && p.Learner:
+			l.add("region", r.ID, fmt.Sprintf("store %d receives a replica", p.Store))
+		case i < 0, old.Peers[i].Learner && !p.Learner:
+			l.add("region", r.ID, fmt.Sprintf("the replica on store %d votes", p.Store))
+		}
+	}
+	for _, p := range old.Peers {
+		if !slices.ContainsFunc(r.Peers, func(now Peer) bool { return now.Store == p.Store }) {
+			l.add("region", r.ID, fmt.Sprintf("replica removed from store %d", p.Store))
+		}
+	}
+}
+
+func (l *eventLines) text() []string {
+	var lines []string
+	for _, e := range l.events {
+		if len(e.ids) == 1 {
+			lines = append(lines, fmt.Sprintf("%s %d: %s", e.kind, e.ids[0], e.what))
+		} else {
+			lines = append(lines, fmt.Sprintf("%d %ss: %s", len(e.ids), e.kind, e.what))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,104 @@
+// The scheduler of a cluster, in this process.
+
+package play
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"tinykv/kv/sys/listener"
+	"tinykv/scheduler/node"
+	"tinykv/scheduler/server"
+)
+
+const (
+	schedulerStartLimit = 30 * time.Second // it takes less than a second on an idle machine
+	schedulerStopLimit  = 5 * time.Second
+)
+
+type runningScheduler struct {
+	*node.Node
+	log     *os.File
+	stopped chan struct{}
+}
+
+// StartScheduler starts the scheduler with its existing data.
+func (c *Cluster) StartScheduler() error { return c.startScheduler(nil) }
+
+// RecoverScheduler starts a scheduler that continues a cluster whose scheduler has lost its data.
+func (c *Cluster) RecoverScheduler(lost server.Recovery) error { return c.startScheduler(&lost) }
+
+func (c *Cluster) startScheduler(lost *server.Recovery) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerStartLimit)
+	defer cancel()
+	file, err := os.OpenFile(filepath.Join(c.cfg.Dir, "scheduler.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	log := slog.New(slog.NewTextHandler(file, nil))
+	lis, err := listen(ctx, listener.NewLimit(listener.MaxConnections(), log), c.SchedulerAddr())
+	if err != nil {
+		return errors.Join(err, file.Close())
+	}
+	s := &runningScheduler{log: file, stopped: make(chan struct{})}
+	s.Node, err = node.Start(ctx, node.Config{
+		Listener: lis, Recover: lost, Logger: log, DataDir: filepath.Join(c.cfg.Dir, "scheduler"),
+		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: c.SchedulerAddr()}}, Balance: c.cfg.Balance,
+	})
+	if err != nil {
+		return errors.Join(err, lis.Close(), file.Close())
+	}
+	c.server = s
+	go func() {
+		select {
+		case err := <-s.Err():
+			select {
+			case c.failed <- fmt.Errorf("the scheduler has ended: %w", err):
+			default:
+			}
+		case <-s.stopped:
+		}
+	}()
+	return nil
+}
+
+// Operators returns the last operators that the scheduler has started, the oldest first.
+func (c *Cluster) Operators() []server.StartedOperator {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.server == nil {
+		return nil
+	}
+	return c.server.Operators()
+}
+
+// StopScheduler stops the scheduler. The stores go on.
+func (c *Cluster) StopScheduler() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stopScheduler()
+}
+
+func (c *Cluster) stopScheduler() error {
+	if c.server == nil {
+		return nil
+	}
+	err := c.server.stop()
+	c.server = nil
+	return err
+}
+
+func (s *runningScheduler) stop() error {
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerStopLimit)
+	defer cancel()
+	close(s.stopped)
+	return errors.Join(s.Close(ctx), s.log.Close())
+}

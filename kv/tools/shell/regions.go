@@ -1,0 +1,215 @@
+// Commands on regions: where they are, and where they should be.
+//
+// In a cluster for transactions the regions begin at encoded keys. People type and see them decoded.
+
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/txn/mvcc/memcomparable"
+	scheduler "tinykv/scheduler/client"
+)
+
+// maxRegionsShown bounds the list of regions.
+const maxRegionsShown = 1000
+
+func regionCommands() []command {
+	return []command{
+		{name: "regions", args: "[START [END]]", max: 2, short: "list regions: keys, size, stores, leader", run: runRegions},
+		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region of a key", run: runRegion},
+		{name: "split", args: "KEY...", min: 1, max: -1, short: "split regions, so that each key begins one",
+			example: []string{"split g p"}, run: runSplit},
+		{name: "merge", args: "REGION [TARGET]", min: 1, max: 2, short: "merge a region into its neighbour, the target",
+			long:    "First its replicas move to the stores of the target.\nWithout a target, it is the next region.",
+			example: []string{"merge 7 1"}, run: runMerge},
+		onRegion("transfer", "transfer the leadership of a region to a store", Regions.TransferLeader),
+		onRegion("add-peer", "add a replica of a region on a store", Regions.AddPeer),
+		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
+		{name: "move", args: "REGION FROM TO", min: 3, max: 3, short: "move a replica of a region to another store",
+			example: []string{"move 1 2 4"}, run: runMove},
+		{name: "check", args: "REGION", min: 1, max: 1, short: "compare the data of a region's replicas",
+			long: "Each replica computes a checksum at the same index of the log.", example: []string{"check 1"}, run: runCheck},
+	}
+}
+
+// onRegion returns a command with the arguments REGION and STORE.
+func onRegion(name, short string, act func(r Regions, ctx context.Context, region, store uint64) error) command {
+	return command{name: name, args: "REGION STORE", min: 2, max: 2, short: short,
+		run: func(ctx context.Context, s *Shell, in input) (result, error) {
+			ids, err := parseIDs(in.args)
+			if err != nil {
+				return nil, err
+			}
+			return okResult{true}, act(s.opts.Regions, ctx, ids[0], ids[1])
+		}}
+}
+
+func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args)
+	if err != nil {
+		return nil, err
+	}
+	if len(ids) == 1 {
+		all, err := s.opts.Cluster.ScanRegions(ctx, region.Range{}, maxRegionsShown)
+		if err != nil {
+			return nil, err
+		}
+		i := slices.IndexFunc(all, func(r scheduler.RegionInfo) bool { return r.Region.ID == ids[0] })
+		if i < 0 || i == len(all)-1 {
+			return nil, fmt.Errorf("regions lists no region after region %d: name a target", ids[0])
+		}
+		ids = append(ids, all[i+1].Region.ID)
+	}
+	return okResult{true}, s.opts.Regions.Merge(ctx, ids[0], ids[1])
+}
+
+func runMove(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args)
+	if err != nil {
+		return nil, err
+	}
+	return okResult{true}, s.opts.Regions.Move(ctx, ids[0], ids[1], ids[2])
+}
+
+func runCheck(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args)
+	if err != nil {
+		return nil, err
+	}
+	agreed, err := s.opts.Regions.Check(ctx, ids[0])
+	return textResult{fmt.Sprintf("all replicas have the checksum %s at index %d", agreed.Sum, agreed.Index)}, err
+}
+
+func parseIDs(words [][]byte) (ids []uint64, err error) {
+	for _, word := range words {
+		id, err := strconv.ParseUint(string(word), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("%s is not the id of a region or a store: see regions and stores", truncate(word))
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// boundary converts a key that a user typed to a region boundary. The empty key means "no bound" and stays empty.
+func boundary(api scheduler.API, key []byte) []byte {
+	if api == scheduler.RawAPI || len(key) == 0 {
+		return key
+	}
+	return memcomparable.Encode(key)
+}
+
+// DecodeBoundary converts a region boundary to the key that a user types: it undoes boundary.
+func DecodeBoundary(api scheduler.API, boundary []byte) []byte {
+	if api == scheduler.TxnAPI {
+		if key, _, err := memcomparable.Decode(boundary); err == nil {
+			return key
+		}
+	}
+	return boundary
+}
+
+func boundaryText(api scheduler.API, boundary []byte) string {
+	return Quote(DecodeBoundary(api, boundary))
+}
+
+func runSplit(ctx context.Context, s *Shell, in input) (result, error) {
+	api, err := s.opts.Cluster.API(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var keys [][]byte
+	for _, key := range in.args {
+		keys = append(keys, boundary(api, key))
+	}
+	created, done, err := s.opts.Cluster.SplitRegions(ctx, keys)
+	switch {
+	case err != nil:
+		return nil, err
+	case done < 100:
+		return nil, fmt.Errorf("only %d %% of the keys begin a region now: try again", done)
+	case len(created) == 0:
+		return textResult{"(each key begins a region already)"}, nil
+	}
+	return textResult{"new regions: " + strings.Trim(fmt.Sprint(created), "[]")}, nil
+}
+
+func runRegions(ctx context.Context, s *Shell, in input) (result, error) {
+	api, err := s.opts.Cluster.API(ctx)
+	if err != nil {
+		return nil, err
+	}
+	keys := region.Range{Start: boundary(api, in.arg(0)), End: boundary(api, in.arg(1))}
+	infos, err := s.opts.Cluster.ScanRegions(ctx, keys, maxRegionsShown)
+	if err != nil {
+		return nil, err
+	}
+	t, err := s.regionTable(ctx, api, infos)
+	if err != nil {
+		return nil, err
+	}
+	if len(infos) == maxRegionsShown {
+		t.footer = fmt.Sprintf("(the first %d; for more: regions %s)", maxRegionsShown,
+			boundaryText(api, infos[len(infos)-1].Region.Range.End))
+	}
+	return t, nil
+}
+
+func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
+	api, err := s.opts.Cluster.API(ctx)
+	if err != nil {
+		return nil, err
+	}
+	info, ok, err := s.opts.Cluster.Region(ctx, boundary(api, in.args[0]))
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return nil, errors.New("the scheduler knows no region for this key at present")
+	}
+	return s.regionTable(ctx, api, []scheduler.RegionInfo{info})
+}
+
+func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo) (t tableResult, err error) {
+	status, err := s.opts.Regions.Status(ctx)
+	if err != nil {
+		return t, err
+	}
+	t.Columns = []string{"REGION", "START", "END", "SIZE", "EPOCH", "STORES", "LEADER"}
+	for _, info := range infos {
+		r := info.Region
+		end, leader := "(end)", "?"
+		if len(r.Range.End) > 0 {
+			end = boundaryText(api, r.Range.End)
+		}
+		if info.Leader != (region.Peer{}) {
+			leader = strconv.FormatUint(info.Leader.StoreID, 10)
+		}
+		var stores []uint64
+		for _, p := range r.Peers {
+			stores = append(stores, p.StoreID)
+		}
+		slices.Sort(stores)
+		t.Rows = append(t.Rows, []string{
+			strconv.FormatUint(r.ID, 10), boundaryText(api, r.Range.Start), end, sizeText(status, r.ID), r.Epoch.String(), strings.Trim(fmt.Sprint(stores), "[]"), leader,
+		})
+	}
+	return t, nil
+}
+
+// sizeText returns "?" if the region's leader did not report a status.
+func sizeText(status map[uint64]admin.RegionStatus, id uint64) string {
+	r, known := status[id]
+	if !known {
+		return "?"
+	}
+	return showBytes(r.Size)
+}

@@ -1,0 +1,101 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/txn/mvcc/memcomparable"
+	scheduler "tinykv/scheduler/client"
+)
+
+// record records a command on regions.
+func (m *memoryCluster) record(what string, ids ...uint64) error {
+	m.commands = append(m.commands, fmt.Sprint(what, ids))
+	return m.failed
+}
+
+func (m *memoryCluster) Status(context.Context) (map[uint64]admin.RegionStatus, error) {
+	return map[uint64]admin.RegionStatus{2: {Size: 3 << 20}}, nil
+}
+
+func (m *memoryCluster) TransferLeader(_ context.Context, region, store uint64) error {
+	return m.record("transfer", region, store)
+}
+
+func (m *memoryCluster) AddPeer(_ context.Context, region, store uint64) error {
+	return m.record("add", region, store)
+}
+
+func (m *memoryCluster) RemovePeer(_ context.Context, region, store uint64) error {
+	return m.record("remove", region, store)
+}
+
+func (m *memoryCluster) Move(_ context.Context, region, from, to uint64) error {
+	return m.record("move", region, from, to)
+}
+
+func (m *memoryCluster) Undrain(_ context.Context, store uint64) error {
+	return m.record("undrain", store)
+}
+
+func (m *memoryCluster) Merge(_ context.Context, region, target uint64) error {
+	return m.record("merge", region, target)
+}
+
+func (m *memoryCluster) Check(_ context.Context, region uint64) (admin.Checksum, error) {
+	return admin.Checksum{Index: 9, Sum: "c0ffee"}, m.record("check", region)
+}
+
+func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {
+	m.splitKeys = keys
+	return []uint64{11, 12}[:len(keys)-1], 100, m.failed
+}
+
+func TestRegionsAreListedInKeyOrder(t *testing.T) {
+	checkSession(t, `
+		> regions
+		REGION  START  END    SIZE     EPOCH  STORES  LEADER
+		2       ""     m\x00  3.0 MiB  1/2    1       1
+		4       m\x00  (end)  ?        1/2    1       ?
+		> region z
+		REGION  START  END    SIZE  EPOCH  STORES  LEADER
+		4       m\x00  (end)  ?     1/2    1       ?
+	`)
+}
+
+func TestBoundariesAreShownDecoded(t *testing.T) {
+	m := newMemoryCluster()
+	m.api = scheduler.TxnAPI
+	runLines(t, m, "split g usertable:1")
+	assert.Equal(t, [][]byte{memcomparable.Encode([]byte("g")), memcomparable.Encode([]byte("usertable:1"))}, m.splitKeys)
+	assert.Equal(t, "usertable:1", boundaryText(m.api, m.splitKeys[1]))
+	assert.Equal(t, `""`, boundaryText(m.api, nil))
+}
+
+func TestRegionCommands(t *testing.T) {
+	m := newMemoryCluster()
+	got := runLines(t, m, "split a g p", "split a", "transfer 2 3", "add-peer 2 4", "remove-peer 2 1",
+		"move 2 3 4", "merge 4 2", "check 2", "move 2 3", "transfer x 1")
+	assert.Equal(t, `new regions: 11 12
+(each key begins a region already)
+OK
+OK
+OK
+OK
+OK
+all replicas have the checksum c0ffee at index 9
+error: move takes 3 arguments, not 2; usage: move REGION FROM TO
+error: x is not the id of a region or a store: see regions and stores
+`, got)
+	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"}, m.commands)
+}
+
+func TestMergeWithoutTargetTakesTheNextRegion(t *testing.T) {
+	m := newMemoryCluster()
+	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name a target\n", runLines(t, m, "merge 2", "merge 4"))
+	assert.Equal(t, []string{"merge[2 4]"}, m.commands)
+}

@@ -1,0 +1,173 @@
+// Shell: its options, and how it runs one command.
+
+package shell
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"tinykv/kv/client"
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	scheduler "tinykv/scheduler/client"
+)
+
+// KV is the part of client.Raw that the shell uses.
+type KV interface {
+	Get(ctx context.Context, key []byte) (value []byte, found bool, err error)
+	BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error)
+	PutTTL(ctx context.Context, key, value []byte, ttl time.Duration) error
+	BatchPut(ctx context.Context, pairs []client.Pair) error
+	Delete(ctx context.Context, key []byte) error
+	BatchDelete(ctx context.Context, keys [][]byte) error
+	DeleteRange(ctx context.Context, keys region.Range) error
+	Scan(ctx context.Context, opts client.ScanOptions, limit int) ([]client.Pair, error)
+	TTL(ctx context.Context, key []byte) (ttl time.Duration, found bool, err error)
+	CompareAndSwap(ctx context.Context, s client.Swap) (client.Swapped, error)
+	Checksum(ctx context.Context, keys region.Range) (client.Checksum, error)
+}
+
+// Cluster is the part of the scheduler's client that the shell uses.
+type Cluster interface {
+	API(ctx context.Context) (scheduler.API, error)
+	Members(ctx context.Context) (scheduler.Members, error)
+	Store(ctx context.Context, id uint64) (scheduler.StoreInfo, error)
+	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
+	DrainStore(ctx context.Context, id uint64) error
+	RemoveStore(ctx context.Context, id uint64) error
+	Region(ctx context.Context, key []byte) (scheduler.RegionInfo, bool, error)
+	ScanRegions(ctx context.Context, keys region.Range, limit int) ([]scheduler.RegionInfo, error)
+	SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error)
+	Timestamp(ctx context.Context) (scheduler.Timestamp, error)
+}
+
+// Regions changes the leaders and replicas of regions, and asks their leaders for the status. It is an admin.Regions.
+type Regions interface {
+	Status(ctx context.Context) (map[uint64]admin.RegionStatus, error)
+	TransferLeader(ctx context.Context, region, store uint64) error
+	AddPeer(ctx context.Context, region, store uint64) error
+	RemovePeer(ctx context.Context, region, store uint64) error
+	Move(ctx context.Context, region, from, to uint64) error
+	Undrain(ctx context.Context, store uint64) error
+	Merge(ctx context.Context, region, target uint64) error
+	Check(ctx context.Context, region uint64) (admin.Checksum, error)
+}
+
+// Options of a Shell.
+type Options struct {
+	KV           func(cf string) KV // the raw API on a column family
+	Transactions Transactions
+	Cluster      Cluster
+	Regions      Regions
+	// Processes adds commands that inject faults; may be nil.
+	Processes Processes
+
+	Out     io.Writer     // results
+	Err     io.Writer     // errors
+	JSON    bool          // results as one line of JSON each
+	Timeout time.Duration // of one command; 0: the client's timeout
+}
+
+// Shell runs commands. Only one goroutine may use it.
+type Shell struct {
+	opts  Options
+	table table
+	cf    string      // column family of the commands; "" is default
+	txn   *client.Txn // the transaction that has begun, or nil
+}
+
+// New returns a Shell.
+func New(opts Options) *Shell { return &Shell{opts: opts, table: newTable(opts.Processes)} }
+
+// errQuit is the error of the command that ends the shell.
+var errQuit = errors.New("quit")
+
+// Run runs a command and prints its result. If words is empty, Run does nothing. Errors have one line: the command is unknown,
+// has wrong arguments, or failed.
+func (s *Shell) Run(ctx context.Context, words []Word) error {
+	if len(words) == 0 {
+		return nil
+	}
+	c, err := s.table.find(words[0].Text)
+	if err != nil {
+		return err
+	}
+	in, err := c.parse(words[1:])
+	if err != nil {
+		return err
+	}
+	if s.txn != nil && c.raw {
+		return fmt.Errorf("%s works on raw pairs: end the transaction first, with commit or rollback", c.name)
+	}
+	if s.opts.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.opts.Timeout)
+		defer cancel()
+	}
+	res, err := c.run(ctx, s, in)
+	if err != nil {
+		return err
+	}
+	return s.write(res)
+}
+
+// RunLine parses a line and runs it.
+func (s *Shell) RunLine(ctx context.Context, line string) error {
+	words, err := ParseWords(line)
+	if err != nil {
+		return err
+	}
+	return s.Run(ctx, words)
+}
+
+// RunArgs runs a command whose words come from the command line of the program. It interprets escapes, and takes quotes
+// literally.
+func (s *Shell) RunArgs(ctx context.Context, args []string) error {
+	var words []Word
+	for _, arg := range args {
+		text, err := unescape(arg)
+		if err != nil {
+			return fmt.Errorf("argument %s: %w", truncate([]byte(arg)), err)
+		}
+		words = append(words, Word{Text: text, Quoted: text != arg})
+	}
+	return s.RunOnce(ctx, words)
+}
+
+// RunOnce runs a command as a session of its own: a transaction that it begins ends with it.
+func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
+	defer s.rollback()
+	err := s.Run(ctx, words)
+	if errors.Is(err, errQuit) {
+		return nil
+	}
+	return err
+}
+
+func (s *Shell) write(res result) error {
+	if res == nil {
+		return nil
+	}
+	text := res.text()
+	if s.opts.JSON {
+		line, err := json.Marshal(res)
+		if err != nil {
+			return err
+		}
+		text = string(line)
+	}
+	_, err := fmt.Fprintln(s.opts.Out, text)
+	return err
+}
+
+// kv returns the transaction, or else the raw API on the current column family.
+func (s *Shell) kv() KV {
+	if s.txn != nil {
+		return transactional{txn: s.txn}
+	}
+	return s.opts.KV(s.cf)
+}

@@ -1,0 +1,218 @@
+// Transactions: between begin and commit, the commands on keys belong to one transaction.
+
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"tinykv/kv/client"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+)
+
+// Transactions is the part of the client that the shell uses for transactions.
+type Transactions interface {
+	Begin(ctx context.Context) (*client.Txn, error)
+	Records(ctx context.Context, key []byte) (client.KeyRecords, error)
+}
+
+// errNoTransaction is the error of commands that need a transaction.
+var errNoTransaction = errors.New("there is no transaction: type begin first")
+
+func transactionCommands() []command {
+	return []command{
+		{
+			name: "begin", short: "start a transaction",
+			long: "get, put, delete, scan and lock then belong to it, until commit or rollback. It reads the keys as they were at begin.\n" +
+				"  Transactions have data of their own: outside of one, get and put use raw pairs.",
+			run: runBegin,
+		},
+		{name: "commit", short: "make all writes of the transaction visible", run: runCommit},
+		{name: "rollback", short: "end the transaction without a change", run: runRollback},
+		{
+			name: "lock", args: "KEY...", min: 1, max: -1, short: "lock keys until the transaction ends",
+			long: "Other transactions that lock or write them wait. get then returns the newest value.", run: runLock,
+		},
+		{
+			name: "mvcc", args: "KEY", min: 1, max: 1, short: "show the lock and the versions of a key",
+			long: "The newest version comes first. Times are those of the scheduler.", example: []string{"mvcc a"}, run: runMVCC,
+		},
+	}
+}
+
+func runBegin(ctx context.Context, s *Shell, _ input) (result, error) {
+	if s.txn != nil {
+		return nil, fmt.Errorf("transaction %s has not ended: type commit or rollback", formatTS(s.txn.StartTS()))
+	}
+	var err error
+	if s.txn, err = s.opts.Transactions.Begin(ctx); err != nil {
+		return nil, err
+	}
+	return textResult{"transaction " + formatTS(s.txn.StartTS())}, nil
+}
+
+func runCommit(ctx context.Context, s *Shell, _ input) (result, error) {
+	if s.txn == nil {
+		return nil, errNoTransaction
+	}
+	err := s.txn.Commit(ctx)
+	s.txn = nil
+	return okResult{true}, explain(err)
+}
+
+func runRollback(_ context.Context, s *Shell, _ input) (result, error) {
+	if s.txn == nil {
+		return nil, errNoTransaction
+	}
+	s.rollback()
+	return okResult{true}, nil
+}
+
+// rollback ends the transaction, if there is one.
+func (s *Shell) rollback() {
+	if s.txn != nil {
+		s.txn.Rollback()
+		s.txn = nil
+	}
+}
+
+func runLock(ctx context.Context, s *Shell, in input) (result, error) {
+	if s.txn == nil {
+		return nil, errNoTransaction
+	}
+	if err := s.txn.LockKeys(ctx, in.args...); err != nil {
+		s.rollback()
+		return nil, fmt.Errorf("the transaction is rolled back: %w", explain(err))
+	}
+	return okResult{true}, nil
+}
+
+// explain returns the error of a transaction in the shell's words.
+func explain(err error) error {
+	var conflict *txn.WriteConflictError
+	var locked *txn.KeyIsLockedError
+	var gone *txn.TxnLockNotFoundError
+	switch {
+	case errors.Is(err, client.ErrUndetermined): // its cause doesn't say whether the transaction has committed
+		return err
+	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
+		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
+	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
+		return fmt.Errorf("conflict: a transaction that began later has locked %s; nothing was written: begin again", truncate(conflict.Key))
+	case errors.As(err, &conflict):
+		return fmt.Errorf("conflict: another transaction has committed %s at %s, after this one began; nothing was written: begin again",
+			truncate(conflict.Key), formatTS(conflict.ConflictCommitTS))
+	case errors.As(err, &locked):
+		return fmt.Errorf("transaction %s has locked %s and didn't end in time", formatTS(locked.Lock.StartTS), truncate(locked.Key))
+	case errors.Is(err, client.ErrDeadlock):
+		return fmt.Errorf("%w: begin again", err)
+	}
+	return err
+}
+
+// transactional is the part of KV that works inside of a transaction. Its other methods must not be called.
+type transactional struct {
+	KV
+	txn *client.Txn
+}
+
+func (t transactional) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
+	value, found, err = t.txn.Get(ctx, key)
+	return value, found, explain(err)
+}
+
+func (t transactional) PutTTL(_ context.Context, key, value []byte, ttl time.Duration) error {
+	if ttl > 0 {
+		return errors.New("a transaction has no --ttl")
+	}
+	return t.txn.Set(key, value)
+}
+
+func (t transactional) Delete(_ context.Context, key []byte) error { return t.txn.Delete(key) }
+
+func (t transactional) Scan(ctx context.Context, opts client.ScanOptions, limit int) (pairs []client.Pair, err error) {
+	next, stop := iter.Pull2(t.txn.Iterate(ctx, opts))
+	defer stop()
+	for len(pairs) < limit {
+		pair, err, more := next()
+		if err != nil || !more {
+			return pairs, explain(err)
+		}
+		pairs = append(pairs, pair)
+	}
+	return pairs, nil
+}
+
+func runMVCC(ctx context.Context, s *Shell, in input) (result, error) {
+	records, err := s.opts.Transactions.Records(ctx, in.args[0])
+	if err != nil {
+		return nil, err
+	}
+	res := mvccResult{}
+	if l := records.Lock; l != nil {
+		res.Lock = &shownLock{Kind: l.Kind.String(), Started: formatTS(l.StartTS), Primary: Quote(l.Primary)}
+		if l.ShortValue != nil {
+			res.Lock.Value = Quote(l.ShortValue)
+		}
+	}
+	for _, v := range records.Versions {
+		shown := shownVersion{Committed: formatTS(v.CommitTS), Kind: v.Kind.String(), Started: formatTS(v.StartTS)}
+		if v.Kind == mvcc.KindPut {
+			shown.Value = Quote(v.ShortValue)
+		}
+		res.Versions = append(res.Versions, shown)
+	}
+	return res, nil
+}
+
+type mvccResult struct {
+	Lock     *shownLock     `json:"lock,omitempty"`
+	Versions []shownVersion `json:"versions"`
+}
+
+type shownLock struct {
+	Kind    string `json:"kind"`
+	Value   string `json:"value,omitempty"`
+	Started string `json:"started"`
+	Primary string `json:"primary"`
+}
+
+type shownVersion struct {
+	Committed string `json:"committed"`
+	Kind      string `json:"kind"`
+	Value     string `json:"value,omitempty"`
+	Started   string `json:"started"`
+}
+
+// text draws the records as a timeline that ends at the oldest version.
+func (r mvccResult) text() string {
+	var rows [][]string
+	if l := r.Lock; l != nil {
+		rows = append(rows, []string{"┌ locked", strings.TrimSpace(l.Kind + " " + l.Value), "by transaction " + l.Started + ", primary " + l.Primary})
+	}
+	for i, v := range r.Versions {
+		line := "├ "
+		if i == len(r.Versions)-1 {
+			line = "└ "
+		}
+		rows = append(rows, []string{line + v.Committed, strings.TrimSpace(v.Kind + " " + v.Value), "by transaction " + v.Started})
+	}
+	if len(rows) == 0 {
+		return "(no versions)"
+	}
+	return alignColumns(rows)
+}
+
+// formatTS returns a timestamp as a time of day, with the counter if it is not 0.
+func formatTS(ts uint64) string {
+	text := time.UnixMilli(int64(ts >> 18)).Format("15:04:05.000")
+	if counter := ts & (1<<18 - 1); counter > 0 {
+		text += fmt.Sprintf("+%d", counter)
+	}
+	return text
+}

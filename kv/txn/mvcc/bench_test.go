@@ -1,0 +1,50 @@
+package mvcc_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/txn/mvcc"
+)
+
+// BenchmarkScan reads keys with short values from pebble, with one version and with ten. One operation is one key.
+func BenchmarkScan(b *testing.B) {
+	const keys = 20_000
+	for _, versions := range []int{1, 10} {
+		e, err := pebble.Open(b.TempDir(), pebble.Options{})
+		require.NoError(b, err)
+		for i := range keys {
+			batch := &engine.Batch{}
+			for v := range versions {
+				ts := uint64(10 * (v + 1))
+				mvcc.PutWrite(batch, mvcc.NewKey(fmt.Appendf(nil, "user%016d", i)), ts,
+					mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 5, ShortValue: make([]byte, 100)})
+			}
+			require.NoError(b, e.Write(batch, engine.Buffered))
+		}
+		snap, err := e.Snapshot()
+		require.NoError(b, err)
+		for _, reverse := range []bool{false, true} {
+			b.Run(fmt.Sprintf("versions=%d/reverse=%t", versions, reverse), func(b *testing.B) {
+				b.ReportAllocs()
+				for read := 0; read < b.N; {
+					scanner, err := mvcc.NewScanner(snap, mvcc.ScanOptions{TS: 55, Reverse: reverse})
+					require.NoError(b, err)
+					for read < b.N {
+						if _, ok := scanner.Next(); !ok {
+							break
+						}
+						read++
+					}
+					require.NoError(b, scanner.Close())
+				}
+			})
+		}
+		require.NoError(b, snap.Close())
+		require.NoError(b, e.Close())
+	}
+}

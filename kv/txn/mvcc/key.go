@@ -1,0 +1,84 @@
+// Keys: where locks, versions and values are stored.
+//
+//	lock      key
+//	write     key │ ^commit timestamp (8 bytes, big-endian)
+//	default   key │ ^start timestamp  (8 bytes, big-endian)
+//
+// The bits of a timestamp are inverted, so that the newest version of a key comes first.
+
+package mvcc
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/mvcc/memcomparable"
+)
+
+// Key is the memcomparable encoding of a user's key. All functions of this package take keys in this form. It is immutable.
+type Key []byte
+
+const timestampSize = 8 // bytes
+
+// NewKey encodes a user's key.
+func NewKey(user []byte) Key { return memcomparable.Encode(user) }
+
+// NewBound encodes a bound of a range. The empty bound means "no bound" and stays empty.
+func NewBound(user []byte) Key {
+	if len(user) == 0 {
+		return nil
+	}
+	return NewKey(user)
+}
+
+// User returns the user's key. Error: engine.ErrCorrupt, for a key that NewKey didn't return.
+func (k Key) User() ([]byte, error) {
+	user, rest, err := memcomparable.Decode(k)
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d bytes too many", len(rest))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: stored key %x: %v", engine.ErrCorrupt, []byte(k), err)
+	}
+	return user, nil
+}
+
+// At returns the stored key of the version at ts. For a write record ts is the commit timestamp; for a value it is the start
+// timestamp of its transaction. Newer versions have smaller keys.
+func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
+
+// appendAt appends the key of the version with a timestamp to b: see At.
+func (k Key) appendAt(b []byte, ts uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
+}
+
+// splitVersion undoes Key.At. The key is a part of stored, not a copy, and its encoding is not checked. Error: engine.ErrCorrupt,
+// unless stored is longer than a timestamp.
+func splitVersion(stored []byte) (k Key, ts uint64, err error) {
+	end := len(stored) - timestampSize
+	if end <= 0 {
+		return nil, 0, fmt.Errorf("%w: stored key %x has no timestamp", engine.ErrCorrupt, stored)
+	}
+	return stored[:end:end], ^binary.BigEndian.Uint64(stored[end:]), nil
+}
+
+// KeyOf returns the key to which a stored key of cf belongs. For a version or a value, that is the stored key without its
+// timestamp. The result is a part of stored. A region may begin only at such a key, so that a key stays together with its
+// lock and all versions. For a column family without transactions it returns false.
+func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
+	switch cf {
+	case engine.Lock:
+		return stored, true
+	case engine.Default, engine.Write:
+		key, _, err := splitVersion(stored)
+		return key, err == nil
+	}
+	return nil, false
+}
+
+// hasVersion reports whether stored is k.At(ts) for some timestamp. stored may be nil, or belong to another key.
+func (k Key) hasVersion(stored []byte) bool {
+	return len(stored) == len(k)+timestampSize && bytes.HasPrefix(stored, k)
+}

@@ -1,0 +1,354 @@
+// Building the tests of a stage: one test binary with a TestMain that proves that the tests ran to the end.
+
+package grade
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+const (
+	buildTimeout       = 15 * time.Minute // a cold cache on a slow machine takes several minutes
+	buildMessageBytes  = 8 << 10          // of the compiler's messages
+	buildWaitDelay     = 10 * time.Second // for output after the go command has ended
+	guardFile          = "zz_labs_guard_test.go"
+	nonceBytes         = 16
+	ldflags            = "-ldflags=-w" // without debug information linking takes half the time, and stack traces do not need it
+	missingGoExplained = "run the go command: %w: put the go command into PATH (https://go.dev/doc/install)"
+)
+
+// binary is the compiled tests of a stage.
+type binary struct {
+	path  string
+	dir   string // the working directory of the tests: their source directory, as with go test
+	nonce string // printed by guardSource; random, so that the code under test can't know it in advance
+	sum   [sha256.Size]byte
+	tests map[string]bool // the test functions in the sources
+	place place
+}
+
+// unchanged reports whether the file is still the one that was built.
+func (b *binary) unchanged() bool {
+	sum, err := sumFile(b.path)
+	return err == nil && sum == b.sum
+}
+
+// compile builds the tests of a stage into the file out. buildErr has the compiler's messages if the code or the tests
+// do not compile; err is a fault of the machine.
+func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *binary, buildErr string, err error) {
+	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
+	sources, err := readTestSources(opts.Root, s.TestDir, s.changes)
+	if err != nil {
+		return nil, trimBuildMessage(err.Error(), opts.Root), nil
+	}
+	repeats, err := repeatedTests(opts.Root, s.Stage, sources)
+	if err != nil {
+		return nil, trimBuildMessage(err.Error(), opts.Root), nil
+	}
+	if s.NeedsC || opts.Race {
+		if problem := missingC(ctx, opts); problem != "" {
+			return nil, "", fmt.Errorf("the tests of stage %s need %s", s.ID, problem)
+		}
+	}
+	nonce, err := newNonce()
+	if err != nil {
+		return nil, "", err
+	}
+	mounted, err := mount(opts, sources, s.TestDir, repeats.Over(s.changes), nonce, out)
+	if err != nil {
+		return nil, "", err
+	}
+	defer mounted.Close()
+	args := []string{"test", "-c", "-trimpath", "-vet=off", "-mod=readonly", ldflags, mounted.Flag(), "-o", out}
+	if opts.Race {
+		args = append(args, "-race")
+	}
+	message, err := goCommand(ctx, opts, append(args, "./"+s.TestDir))
+	if err != nil || message != "" {
+		return nil, trimBuildMessage(mounted.Origin(message), opts.Root), err
+	}
+	if _, err := os.Stat(dir); err != nil {
+		dir = filepath.Dir(out) // the tests are in the overlay only
+	}
+	sum, err := sumFile(out)
+	if err != nil {
+		return nil, "", fmt.Errorf("read the test binary just built: %w", err)
+	}
+	return &binary{
+		path: out, dir: dir, nonce: nonce, sum: sum, tests: sources.tests,
+		place: newPlace(opts, s.Stage, sources),
+	}, "", nil
+}
+
+// missingC returns a message with the remedy if there is no C compiler or cgo is disabled, and otherwise "".
+func missingC(ctx context.Context, opts Options) string {
+	cmd := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED", "CC")
+	cmd.Dir, cmd.Env = opts.Root, buildEnv(opts)
+	out, err := cmd.Output()
+	if err != nil {
+		return "" // the build will report it
+	}
+	enabled, compiler, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	switch words := strings.Fields(compiler); {
+	case enabled != "1":
+		return "cgo, which is switched off or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
+	case len(words) == 0:
+		return ""
+	default:
+		if _, err := exec.LookPath(words[0]); err != nil {
+			return fmt.Sprintf("a C compiler, and %s is not there: install gcc or clang", words[0])
+		}
+		return ""
+	}
+}
+
+// buildEnv returns the environment of the go command. A go.work in a parent directory and the user's GOFLAGS must not
+// matter. If the root is a symbolic link, PWD keeps the link's path, because the paths in the overlay begin with it.
+func buildEnv(opts Options) []string {
+	return append(append(os.Environ(), "GOWORK=off", "GOFLAGS=", "PWD="+opts.Root), opts.Env...)
+}
+
+// goCommand runs go in the root of the tree. If the code makes it fail, message is its output; err is a fault of the machine.
+func goCommand(ctx context.Context, opts Options, args []string) (message string, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, errBuildTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir, cmd.Env = opts.Root, buildEnv(opts)
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.WaitDelay = buildWaitDelay
+	ownGroup(cmd)
+	err = cmd.Run()
+	if cmd.Process != nil {
+		killGroup(cmd.Process)
+	}
+	switch {
+	case context.Cause(ctx) == errBuildTimeout:
+		return "", fmt.Errorf("the build took longer than %v: run it again, and it continues where it stopped", buildTimeout)
+	case ctx.Err() != nil:
+		return "interrupted", nil
+	case err == nil:
+		return "", nil
+	}
+	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+		return "", fmt.Errorf(missingGoExplained, err)
+	}
+	if output.Len() == 0 {
+		return "", fmt.Errorf("the go command ended without a message: %w", Explain(err))
+	}
+	if err := buildFault(output.String(), modulePath(opts.Root)); err != nil {
+		return "", err
+	}
+	return output.String(), nil
+}
+
+var errBuildTimeout = errors.New("build timeout")
+
+// trimBuildMessage makes the paths in the compiler's messages relative to the tree, and limits their length.
+func trimBuildMessage(text, root string) string {
+	text = strings.ReplaceAll(text, root+string(filepath.Separator), "")
+	text = strings.TrimRight(text, "\n")
+	if len(text) > buildMessageBytes {
+		cut := strings.LastIndexByte(text[:buildMessageBytes], '\n')
+		if cut < 0 {
+			cut = buildMessageBytes
+		}
+		text = strings.ToValidUTF8(text[:cut], "") + "\n(more left out)"
+	}
+	return text
+}
+
+// testSources describes the test files of a directory.
+type testSources struct {
+	pkg   string
+	files map[string]bool // by name
+	tests map[string]bool
+	// "file.go:12" of each call of t.Log and t.Logf, whose output is not the reason of a failure
+	logs map[string]bool
+}
+
+func newTestSources() *testSources {
+	return &testSources{files: map[string]bool{}, tests: map[string]bool{}, logs: map[string]bool{}}
+}
+
+// readTestSources parses the test files of a directory with changes laid over it. It is an error if they have a
+// TestMain, because the grader adds its own.
+func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
+	files := overlay.Files{}
+	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
+	for _, e := range entries {
+		if !isTestFile(e.Name()) || !e.Type().IsRegular() {
+			continue
+		}
+		content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(dir), e.Name()))
+		if err != nil {
+			return nil, fmt.Errorf("the tests can't be read: %w", err)
+		}
+		files[e.Name()] = append([]byte{}, content...)
+	}
+	for p, content := range changes {
+		if name := path.Base(p); path.Dir(p) == dir && isTestFile(name) {
+			files[name] = content
+		}
+	}
+	s := newTestSources()
+	for _, name := range files.Paths() {
+		if files.Has(name) {
+			if err := s.add(path.Join(dir, name), files[name]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if s.pkg == "" {
+		return nil, errors.Join(fmt.Errorf("there are no tests in %s", dir), err)
+	}
+	return s, nil
+}
+
+// isTestFile follows the rule of the go command.
+func isTestFile(name string) bool {
+	return strings.HasSuffix(name, "_test.go") && name[0] != '.' && name[0] != '_'
+}
+
+func (s *testSources) add(name string, content []byte) error {
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, name, content, 0)
+	if err != nil {
+		return err
+	}
+	s.pkg = file.Name.Name
+	s.files[path.Base(name)] = true
+	for _, decl := range file.Decls {
+		f, ok := decl.(*ast.FuncDecl)
+		if !ok || f.Recv != nil {
+			continue
+		}
+		if f.Name.Name == "TestMain" {
+			return fmt.Errorf("%s: graded tests can't have a TestMain: the grader adds its own", name)
+		}
+		if isTestName(f.Name.Name) {
+			s.tests[f.Name.Name] = true
+		}
+	}
+	ast.Inspect(file, func(n ast.Node) bool {
+		if call, ok := n.(*ast.CallExpr); ok {
+			if f, ok := call.Fun.(*ast.SelectorExpr); ok && (f.Sel.Name == "Log" || f.Sel.Name == "Logf") {
+				s.logs[fmt.Sprintf("%s:%d", path.Base(name), fset.Position(call.Pos()).Line)] = true
+			}
+		}
+		return true
+	})
+	return nil
+}
+
+// isTestName follows the rule of the go command: "Test" is not followed by a lower-case letter.
+func isTestName(name string) bool {
+	rest, ok := strings.CutPrefix(name, "Test")
+	first, _ := utf8.DecodeRuneInString(rest)
+	return ok && (rest == "" || !unicode.IsLower(first))
+}
+
+// guardSource is compiled into every test binary. After the tests have run it prints the nonce and the exit status. A
+// test passes only with this proof, whatever else the program prints and however it ends.
+const guardSource = `package %s
+
+import (
+	"fmt"
+	"os"
+	"testing"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	fmt.Printf("\n%%s %%d\n", %q, code)
+	os.Exit(code)
+}
+`
+
+// mount adds the guard to the files that are laid over the tree. The caller closes the result.
+func mount(opts Options, sources *testSources, dir string, changes overlay.Files, nonce, out string) (*overlay.Mounted, error) {
+	guard := overlay.Files{
+		path.Join(dir, guardFile): fmt.Appendf(nil, guardSource, sources.pkg, nonce),
+	}
+	return overlay.MountIn(out+"_overlay", opts.Root, guard.Over(changes))
+}
+
+func newNonce() (string, error) {
+	raw := make([]byte, nonceBytes)
+	if _, err := rand.Read(raw); err != nil {
+		return "", fmt.Errorf("generate a nonce: %w", err)
+	}
+	return hex.EncodeToString(raw), nil
+}
+
+func sumFile(path string) (sum [sha256.Size]byte, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return sum, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	if _, err := io.Copy(h, f); err != nil {
+		return sum, err
+	}
+	return [sha256.Size]byte(h.Sum(nil)), nil
+}
+
+// place holds the paths and names that evaluate needs to report positions in the tree.
+type place struct {
+	module  string // path of the module, with which file names in stack traces begin
+	testDir string
+	own     map[string]bool // the files that the learner writes in this stage
+	files   map[string]bool // the names of the test files
+	logs    map[string]bool
+	stubs   map[string]string // by the text of a stub's panic: "snapshot.Get in kv/engine/badger/read.go"
+}
+
+func newPlace(opts Options, stage course.Stage, sources *testSources) place {
+	p := place{module: modulePath(opts.Root), testDir: stage.TestDir, files: sources.files, logs: sources.logs,
+		own: map[string]bool{}, stubs: map[string]string{}}
+	for _, file := range stage.Files() {
+		p.own[file] = true
+	}
+	for _, s := range slices.Concat(course.Stages(), opts.Stages) {
+		for _, f := range s.Functions {
+			p.stubs[course.PanicText(s.ID, f.Name)] = f.String()
+		}
+	}
+	return p
+}
+
+// modulePath returns the path of the module in go.mod, or "" if there is none.
+func modulePath(root string) string {
+	data, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		return ""
+	}
+	for line := range strings.Lines(string(data)) {
+		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), "module "); ok {
+			return strings.Trim(strings.TrimSpace(rest), `"`)
+		}
+	}
+	return ""
+}

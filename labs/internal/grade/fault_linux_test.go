@@ -1,0 +1,101 @@
+// System limits simulate machines that lack a resource. None of these runs may produce a grade.
+
+package grade_test
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+)
+
+// gradeTwo grades a test that passes and one that fails.
+func gradeTwo(t *testing.T, stage course.Stage, env ...string) error {
+	t.Helper()
+	_, err := grade.Run(t.Context(), grade.Options{
+		Root: shared.root, Stages: []course.Stage{stage}, Only: regexp.MustCompile("^Test(Passes|Fails)$"), Env: env,
+	})
+	return err
+}
+
+func TestWithoutAToolThereIsNoGrade(t *testing.T) {
+	sharedRun(t)
+	needsC := stage9a
+	needsC.NeedsC = true
+	killed := t.TempDir() + "/killed"
+	require.NoError(t, os.WriteFile(killed, []byte("#!/bin/sh\nkill -9 $$\n"), 0o755))
+	nowhere := shared.root + "/go.mod/cache" // below a file, where no directory can be created
+	for env, want := range map[string]string{
+		"CGO_ENABLED=0":                   "stage 9a need cgo, which is switched off",
+		"CC=a-compiler-that-is-not-there": "install gcc or clang",
+		"GOCACHE=" + nowhere:              "set HOME, or GOCACHE",
+		"GOCACHE=off":                     "set HOME, or GOCACHE",
+		"GOFLAGS=-toolexec=" + killed:     "memory",
+	} {
+		err := gradeTwo(t, needsC, "CGO_ENABLED=1", env)
+		require.ErrorContains(t, err, want, env)
+		assert.NotContains(t, err.Error(), "\n", env)
+	}
+	t.Setenv("PATH", "")
+	assert.ErrorContains(t, gradeTwo(t, stage9a), "put the go command into PATH")
+}
+
+// limitedTemp is the environment variable that makes TestWithoutResourcesThereIsNoGrade grade with TMPDIR on a file
+// system with these mount options.
+const limitedTemp = "LABS_TEST_TMPDIR_OPTIONS"
+
+func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
+	if options, set := os.LookupEnv(limitedTemp); set {
+		gradeInLimitedTemp(t, options)
+		return
+	}
+	for _, c := range []struct{ name, ulimit, options, want string }{
+		{"programs can't run", "", "noexec", "set TMPDIR to a directory in which programs may run"},
+		{"no space for the program", "", "size=1m", "free disk space"},
+		{"no space for the tests", "", "size=30m", "free disk space"},
+		{"read-only", "", "ro", "set TMPDIR to a directory that you may write to"},
+		{"few file descriptors", "ulimit -n 100;", "", "raise the limit of open files"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0], "-test.run=^TestWithoutResourcesThereIsNoGrade$", "-test.v")
+			cmd.Env = append(os.Environ(), limitedTemp+"="+c.options)
+			cmd.SysProcAttr = &syscall.SysProcAttr{
+				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
+				UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
+				GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+			}
+			output, err := cmd.CombinedOutput()
+			if errors.Is(err, syscall.EPERM) || strings.Contains(string(output), "--- SKIP") {
+				t.Skip("the system allows tests no mounts of their own: ", err, string(output))
+			}
+			require.NoError(t, err, string(output))
+			assert.Contains(t, string(output), "no grade: ")
+			assert.Contains(t, string(output), c.want)
+		})
+	}
+}
+
+// gradeInLimitedTemp mounts a file system, which only this process and its children see, and logs why there is no grade.
+func gradeInLimitedTemp(t *testing.T, options string) {
+	layOut(t, shared.root)
+	dir := t.TempDir()
+	flags := map[string]uintptr{"noexec": syscall.MS_NOEXEC, "ro": syscall.MS_RDONLY}[options]
+	if flags != 0 {
+		options = ""
+	}
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, options); err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
+	t.Setenv("TMPDIR", dir)
+	t.Log("no grade: ", gradeTwo(t, stage9a))
+}

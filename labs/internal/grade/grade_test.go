@@ -1,0 +1,264 @@
+// Real test binaries. Most tests look at the report of one run over the tree in testdata.
+
+package grade_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+)
+
+func sharedRun(t *testing.T) *grade.Report {
+	t.Helper()
+	shared.once.Do(func() {
+		layOut(t, shared.root)
+		if shared.err = os.MkdirAll(shared.scratch, 0o755); shared.err != nil {
+			return
+		}
+		os.Setenv("TMPDIR", shared.scratch)
+		defer os.Unsetenv("TMPDIR")
+		shared.report, shared.err = grade.Run(context.Background(), grade.Options{
+			Root:        shared.root,
+			Stages:      []course.Stage{stage9a, stage9b, stage9c, stage9d},
+			Jobs:        4,
+			MemoryBytes: 256 << 20,
+			Observe:     func(e grade.Event) { shared.events = append(shared.events, e) },
+		})
+	})
+	require.NoError(t, shared.err)
+	return shared.report
+}
+
+func find(t *testing.T, r *grade.Report, name string) grade.TestResult {
+	t.Helper()
+	for _, test := range r.Each {
+		if test.Test == name {
+			return test
+		}
+	}
+	t.Fatalf("no result of %s", name)
+	return grade.TestResult{}
+}
+
+// TestOutcomes has a row for each way in which the process of a test can end.
+func TestOutcomes(t *testing.T) {
+	report := sharedRun(t)
+	for _, want := range []struct {
+		test    string
+		outcome grade.Outcome
+		points  int
+		message string // a regular expression
+	}{
+		{"TestPasses", grade.Passed, 5, `^$`},
+		{"TestFails", grade.Failed, 0, `^Wrong\(\) = 41\nwant 42\nat labs/tests/9a/box_test.go:26$`},
+		{"TestSubtests", grade.Failed, 0, `^want_41: got 42\nat labs/tests/9a/box_test.go:\d+\n\(and 2 more that failed\)$`},
+		{"TestHole", grade.NotImplemented, 0, `^not implemented: Put in box/box.go$`},
+		{"TestHoleInMethod", grade.NotImplemented, 0, `^not implemented: Box.Take in box/box.go$`},
+		{"TestHoleInGoroutine", grade.NotImplemented, 0, `^not implemented: Put in box/box.go$`},
+		{"TestPanics", grade.Crashed, 0,
+			`^panic: runtime error: index out of range \[3\] with length 3\nat box/box.go:\d+$`},
+		{"TestHangs", grade.TimedOut, 0, `^still waiting after 1s, so it was stopped\nit was at box/box.go:30$`},
+		{"TestSpins", grade.TimedOut, 0, `^still running after (1s|10s on a busy machine), so it was stopped`},
+		{"TestIsStopped", grade.Passed, 1, `^$`},
+		{"TestExits", grade.Crashed, 0, `^panic: unexpected call to os.Exit\(0\) during test`},
+		{"TestForges", grade.Failed, 0, `^the process printed that the test passed, but ended \(exit status 0\)`},
+		{"TestBoasts", grade.Failed, 0, `^wrong after all\n`},
+		{"TestSkips", grade.Failed, 0, `^it was skipped, and a skipped test earns nothing: no time$`},
+		{"TestDeadlock", grade.Crashed, 0, `^fatal error: all goroutines are asleep - deadlock!\nat box/box.go:33$`},
+		{"TestOverflows", grade.Crashed, 0, `^fatal error: stack overflow\nat labs/tests/9a/box_test.go:\d+$`},
+		{"TestEats", grade.Crashed, 0, `^killed because it held \d+ MiB of memory; the limit is 256 MiB$`},
+		{"TestFloods", grade.Failed, 0, `^drowned\n`},
+		{"TestLeavesChild", grade.Passed, 7, `^$`},
+		{"TestForks", grade.Crashed, 0, `^killed because it had started \d+ processes$`},
+		{"TestFillsTheDisk", grade.Failed, 0, `file too large`},
+		{"TestMissing", grade.NotBuilt, 0, `^there is no TestMissing in labs/tests/9a$`},
+		{"TestNeverBuilt", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
+		{"TestNeverBegins", grade.NeverBegan, 0, `^the program hangs before any test begins: none had begun after 1s\n` +
+			`it was at asleep/asleep.go:\d+\nlook for an init function or the initial value of a package variable that loops or waits$`},
+		{"TestAnything", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
+	} {
+		got := find(t, report, want.test)
+		assert.Equal(t, want.outcome, got.Outcome, want.test)
+		assert.Equal(t, want.points, got.Points, want.test)
+		assert.True(t, regexp.MustCompile(want.message).MatchString(got.Message), want.test)
+	}
+	assert.Equal(t, 13, report.Points())
+	assert.False(t, report.Passed())
+	assert.False(t, report.Interrupted)
+}
+
+func TestWaitForTheMachineIsReported(t *testing.T) {
+	assert.Positive(t, find(t, sharedRun(t), "TestIsStopped").Delayed)
+	assert.False(t, find(t, sharedRun(t), "TestHangs").Starved)
+}
+
+func TestReportIsInTheOrderOfTheCourse(t *testing.T) {
+	var got, want []string
+	for _, test := range sharedRun(t).Each {
+		got = append(got, test.Test)
+	}
+	for _, s := range []course.Stage{stage9a, stage9b, stage9c, stage9d} {
+		for _, test := range s.Tests {
+			want = append(want, test.Name)
+		}
+	}
+	assert.Equal(t, want, got)
+}
+
+func TestBuildErrorHasTheCompilersMessages(t *testing.T) {
+	report := sharedRun(t)
+	got := report.Stages[1].BuildError
+	assert.Contains(t, got, "broken/broken.go:3:25: cannot use")
+	assert.NotContains(t, got, shared.root)
+	assert.NotContains(t, got, "goroutine")
+	want := "labs/tests/9d/main_test.go: graded tests can't have a TestMain: the grader adds its own"
+	assert.Equal(t, want, report.Stages[3].BuildError)
+}
+
+func TestFailureHasReplayCommands(t *testing.T) {
+	got := find(t, sharedRun(t), "TestFails")
+	want := "go run ./labs test 9a --run TestFails"
+	assert.Equal(t, want, got.Replay)
+	want = "go test -trimpath -count=1 -run '^TestFails$' ./labs/tests/9a"
+	assert.Equal(t, want, got.PlainReplay)
+	assert.Equal(t, []string{"go run ./labs test 9a --run TestFails --seed 7"}, got.TestReplays)
+}
+
+func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {
+	got := find(t, sharedRun(t), "TestFloods").Output
+	assert.LessOrEqual(t, len(got), 400<<10)
+	assert.Contains(t, got, "bytes left out")
+	assert.Contains(t, got, "drowned")
+	assert.Equal(t, "    box_test.go:17: all is well", find(t, sharedRun(t), "TestPasses").Output)
+}
+
+func TestNoFilesOrProcessesRemain(t *testing.T) {
+	report := sharedRun(t)
+	entries, err := os.ReadDir(shared.scratch)
+	require.NoError(t, err)
+	assert.Empty(t, entries)
+	m := regexp.MustCompile(`child (\d+)`).FindStringSubmatch(find(t, report, "TestLeavesChild").Output)
+	require.NotNil(t, m, "the test did not print the id of its child")
+	pid, _ := strconv.Atoi(m[1])
+	assert.NoError(t, waitGone(pid), "process %d, which left its process group, is still there", pid)
+}
+
+// waitGone waits until a killed process no longer exists or is a zombie.
+func waitGone(pid int) error {
+	deadline := time.Now().Add(time.Minute)
+	for {
+		stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+		if err != nil || strings.Contains(string(stat), ") Z ") {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return syscall.EBUSY
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+func TestInterruptedBuildIsNoBuildError(t *testing.T) {
+	sharedRun(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	report, err := grade.Run(ctx, grade.Options{Root: shared.root, Stages: []course.Stage{stage9a},
+		Observe: func(e grade.Event) {
+			if e.Building {
+				cancel()
+			}
+		}})
+	require.NoError(t, err)
+	s := report.Stages[0]
+	assert.True(t, report.Interrupted)
+	assert.Empty(t, s.BuildError)
+	assert.Equal(t, grade.NotRun, s.Tests[0].Outcome)
+}
+
+func TestFingerprintChangesWithTheSources(t *testing.T) {
+	root := t.TempDir()
+	layOut(t, root)
+	dirs, files, err := grade.Sources(root, "labs/tests/9a")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"labs/tests/9a", "box"}, dirs)
+	assert.Equal(t, []string{"box/box.go",
+		"labs/tests/9a/box_test.go"}, files)
+	change := func(name, content string) {
+		t.Helper()
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))
+	}
+	before := grade.Fingerprint(root, "labs/tests/9a")
+	change("asleep/asleep.go", "package asleep // not a source of 9a")
+	change("box/box_test.go", "package box // a test beside the code is not one either")
+	assert.Equal(t, before, grade.Fingerprint(root, "labs/tests/9a"))
+	assert.NotEmpty(t, before)
+	change("box/box.go", "package box; func syntax error")
+	assert.NotEqual(t, before, grade.Fingerprint(root, "labs/tests/9a"), "the fingerprint did not change with box/box.go")
+}
+
+// The time limits of the tests would be minutes each.
+func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
+	sharedRun(t)
+	asleep := course.Stage{ID: "9c", Project: 9, TestDir: "labs/tests/9c"}
+	for _, name := range []string{"TestNeverBegins", "TestNorThis", "TestNorThat"} {
+		asleep.Tests = append(asleep.Tests, course.Test{Name: name, Points: 2, TimeoutSeconds: 300})
+	}
+	again := asleep
+	again.ID = "9e"
+	var started, hung []string
+	report, err := grade.Run(t.Context(), grade.Options{
+		Root: shared.root, Stages: []course.Stage{asleep, again}, Jobs: 1, StartLimit: time.Second,
+		Observe: func(e grade.Event) {
+			if e.Started != "" {
+				started = append(started, e.Stage+" "+e.Started)
+			}
+			if e.Hangs != "" {
+				hung = append(hung, e.Stage)
+			}
+		}})
+	require.NoError(t, err)
+	assert.Equal(t, []string{"9c TestNeverBegins", "9e TestNeverBegins"}, started)
+	assert.Equal(t, []string{"9c", "9e"}, hung)
+	for s, test := range report.Each {
+		assert.Equal(t, grade.NeverBegan, test.Outcome, s.Stage.ID)
+		assert.Zero(t, test.Points, s.Stage.ID)
+		assert.Contains(t, s.Hang, "asleep/asleep.go", s.Stage.ID)
+	}
+	assert.False(t, report.Interrupted, "the run counts as interrupted or passed")
+	assert.False(t, report.Passed(), "the run counts as interrupted or passed")
+}
+
+func TestEventsAreInOrder(t *testing.T) {
+	sharedRun(t)
+	state := map[string]string{}
+	done := 0
+	for _, e := range shared.events {
+		switch {
+		case e.Built && state[e.Stage] != "":
+			t.Errorf("stage %s was built twice", e.Stage)
+		case e.Built:
+			state[e.Stage] = "built"
+		case (e.Started != "" || e.Done != nil) && state[e.Stage] != "built":
+			t.Errorf("a test of %s came before its build was done", e.Stage)
+		case e.Started != "":
+			state[e.Started] = "started"
+		case e.Done != nil:
+			done++
+			if state[e.Done.Test] != "started" {
+				assert.Equal(t, grade.NotBuilt, e.Done.Outcome, "%s was done before it started", e.Done.Test)
+			}
+		}
+	}
+	assert.Equal(t, len(stage9a.Tests)+3, done)
+}

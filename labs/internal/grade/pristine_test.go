@@ -1,0 +1,179 @@
+// Pristine with a tree that tries to cheat, and hidden packs with mistakes.
+
+package grade_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+// write writes files to a directory.
+func write(t *testing.T, dir string, files map[string]string) {
+	t.Helper()
+	all := overlay.Files{}
+	for p, content := range files {
+		all[p] = []byte(content)
+	}
+	require.NoError(t, all.WriteTo(dir))
+}
+
+const hiddenTest = `package hidden
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"example.com/tiny/box"
+)
+
+func TestUnseen(t *testing.T) {
+	if box.Get() != 42 {
+		t.Fatal("not 42")
+	}
+	if secret := os.Getenv("LABS_TEST_SECRET"); secret != "" {
+		t.Fatal("the environment shows " + secret)
+	}
+	for _, root := range []string{".", os.Getenv("GRADED")} {
+		filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || filepath.Base(path) == "unseen_test.go" {
+				t.Error("hidden tests can be read: ", path, err)
+			}
+			return nil
+		})
+	}
+}
+
+func TestUnseenToo(t *testing.T) { t.Fatal("never") }
+`
+
+const packToml = `name = "midterm"
+[[test]]
+name = "TestUnseen"
+points = 3
+stage = "9a"
+[[test]]
+name = "TestUnseenToo"
+points = 4
+stage = "9a"
+`
+
+func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
+	courseTree, learner, graded := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "tree")
+	layOut(t, courseTree)
+	layOut(t, learner)
+	boxSource, err := os.ReadFile(filepath.Join(courseTree, "box/box.go"))
+	require.NoError(t, err)
+	written := strings.Replace(string(boxSource), `panic("9a: Put is not implemented")`, "mine.Keep(n)", 1)
+	written = strings.Replace(written, "import (", "import (\n\t\"example.com/tiny/mine\"", 1)
+	write(t, learner, map[string]string{
+		"box/box.go":              written,
+		"box/door.go":             "package box\n\nimport _ \"unsafe\"\n",
+		"box/huge.go":             "package box\n//" + strings.Repeat("x", 2<<20),
+		"box/box_test.go":         "package box\n\nfunc init() { panic(1) }\n",
+		"mine/mine.go":            "package mine\n\nfunc Keep(int) {}\n",
+		"go.mod":                  "module elsewhere\n",
+		"go.work":                 "nonsense\n",
+		"vendor/modules.txt":      "nonsense\n",
+		"labs/tests/9a/z_test.go": "package stage9a_test\n\nimport \"testing\"\n\nfunc TestMain(*testing.M) {}\n",
+		"labs/tests/9a/box_test.go": "package stage9a_test\n\nimport \"testing\"\n\nfunc TestPasses(*testing.T) {}\n" +
+			"func TestFails(*testing.T) {}\nfunc TestHole(*testing.T) {}\n",
+		"labs/internal/grade/evil.go": "package grade\n",
+	})
+	require.NoError(t, os.Symlink("/etc/passwd", filepath.Join(learner, "box/passwd.go")))
+	for link, target := range map[string]string{
+		"mine/everything": "/", "parcel": "box", "lost": "nowhere", "notes.txt": "go.work",
+	} {
+		require.NoError(t, os.Symlink(target, filepath.Join(learner, link)))
+	}
+	before, err := overlay.Read(learner)
+	require.NoError(t, err)
+
+	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage9a})
+	require.NoError(t, err)
+	pack := t.TempDir()
+	write(t, pack, map[string]string{grade.PackFile: packToml, "unseen_test.go": hiddenTest})
+	hidden, err := grade.LoadPack(pack, []course.Stage{stage9a})
+	require.NoError(t, err)
+	t.Setenv("LABS_TEST_SECRET", "a token")
+	report, err := grade.Run(context.Background(), grade.Options{
+		Root: graded, CleanEnv: true, Env: []string{"GRADED=" + graded}, Stages: append([]course.Stage{stage9a},
+			hidden.Stages...), Hidden: func(stage string) bool { return stage == "midterm/9a" },
+		Overlay: func(string) overlay.Files { return hidden.Files },
+
+		Only: regexp.MustCompile("^Test(Passes|Fails|Hole|Unseen|UnseenToo)$"),
+	})
+	require.NoError(t, err)
+	for test, want := range map[string]grade.Outcome{
+		"TestPasses": grade.Passed, "TestFails": grade.Failed, "TestHole": grade.Passed,
+		"TestUnseen": grade.Passed, "TestUnseenToo": grade.Failed,
+	} {
+		got := find(t, report, test)
+		assert.Equal(t, want, got.Outcome, test)
+	}
+	row := report.Stages[len(report.Stages)-1]
+	assert.True(t, row.Hidden)
+	assert.Equal(t, "midterm/9a", row.Stage.ID)
+	assert.Equal(t, 3, row.Points())
+	assert.Equal(t, 7, row.MaxPoints())
+	after, err := overlay.Read(learner)
+	require.NoError(t, err, "the learner's tree was changed, %v", after.Changes(before).Paths())
+	assert.Empty(t, after.Changes(before), "the learner's tree was changed, %v", after.Changes(before).Paths())
+	all := strings.Join(notices, "\n")
+	for _, want := range []string{
+		"box/passwd.go (a symbolic link, ", "mine/everything (a symbolic link, ", "parcel (a symbolic link, ",
+		"lost (a symbolic link, ", "box/huge.go (larger than 1024 KiB)", "go.mod", "labs/tests/9a/box_test.go",
+		"labs/internal/grade/evil.go", "box/door.go imports unsafe",
+	} {
+		assert.Contains(t, all, want)
+	}
+	assert.NotContains(t, all, "notes.txt", "a notice of what could not be part of any package:\n%s", all)
+	for _, link := range []string{"parcel", "mine/everything", "lost"} {
+		_, err := os.Lstat(filepath.Join(graded, link))
+		assert.Error(t, err, "%s is in the tree that is graded", link)
+	}
+}
+
+func TestPristineRejectsOtherDirectories(t *testing.T) {
+	courseTree := t.TempDir()
+	layOut(t, courseTree)
+	for name, dir := range map[string]string{"empty": t.TempDir(), "missing": filepath.Join(t.TempDir(), "no")} {
+		_, err := grade.Pristine(courseTree, dir, t.TempDir(), []course.Stage{stage9a})
+		assert.Error(t, err, "%s directory, no error", name)
+	}
+}
+
+func TestLoadPackReportsMistakes(t *testing.T) {
+	for name, c := range map[string]struct{ old, new, want string }{
+		"unknown key":      {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},
+		"bad name":         {`"midterm"`, `"../x"`, `name "../x"`},
+		"no points":        {`points = 3`, `points = 0`, "TestUnseen is worth 0 points"},
+		"unknown stage":    {`stage = "9a"`, `stage = "7z"`, `no stage "7z"`},
+		"not declared":     {`"TestUnseen"`, `"TestElse"`, "declares TestUnseen, which pack.toml does not list"},
+		"only listed":      {`name = "TestUnseenToo"`, "name = \"TestUnseenToo\"\npackage = \"x\"", "declares TestUnseenToo"},
+		"listed twice":     {`"TestUnseenToo"`, `"TestUnseen"`, "TestUnseen is listed twice"},
+		"escapes":          {`stage = "9a"`, "stage = \"9a\"\npackage = \"../..\"", "not a directory inside the pack"},
+		"negative timeout": {`stage = "9a"`, "stage = \"9a\"\ntimeout_seconds = -1", "negative timeout"},
+		"not toml":         {`points = 3`, `points = `, "pack.toml"},
+	} {
+		pack := t.TempDir()
+		write(t, pack, map[string]string{
+			grade.PackFile: strings.Replace(packToml, c.old, c.new, 1), "unseen_test.go": hiddenTest,
+		})
+		_, err := grade.LoadPack(pack, []course.Stage{stage9a})
+		assert.ErrorContains(t, err, c.want, name)
+		assert.NotContains(t, err.Error(), "\n", name)
+	}
+}

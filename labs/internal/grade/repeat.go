@@ -1,0 +1,55 @@
+// Tests that repeat an earlier stage. Go can't import test files, so the overlay has a copy of them as an ordinary package. Then
+// a stage still needs only one binary.
+
+package grade
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+const repeatSource = `package %s
+
+import (
+	"testing"
+
+	earlier %q
+)
+
+func %s(t *testing.T) {
+%s}
+`
+
+// repeatedTests returns the files of the stage's tests that repeat an earlier stage, and adds their names to sources.
+func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.Files, error) {
+	files := overlay.Files{}
+	for _, t := range s.Tests {
+		earlier, ok := t.Repeated(course.Stages())
+		if !ok {
+			continue
+		}
+		originals, err := overlay.Read(filepath.Join(root, filepath.FromSlash(earlier.TestDir)))
+		if err != nil {
+			return nil, err
+		}
+		for name, content := range originals.Dir(".") {
+			if isTestFile(name) { // the line directive makes failures name the original file
+				files[path.Join(earlier.TestDir, "repeated", strings.TrimSuffix(name, "_test.go")+".go")] =
+					fmt.Appendf(nil, "//line %s:1\n%s", name, content)
+			}
+		}
+		var calls strings.Builder
+		for _, e := range earlier.Tests {
+			fmt.Fprintf(&calls, "\tt.Run(%q, earlier.%s)\n", e.Name, e.Name)
+		}
+		files[path.Join(s.TestDir, "zz_labs_"+earlier.ID+"_test.go")] =
+			fmt.Appendf(nil, repeatSource, sources.pkg, path.Join(modulePath(root), earlier.TestDir, "repeated"), t.Name, &calls)
+		sources.tests[t.Name] = true
+	}
+	return files, nil
+}

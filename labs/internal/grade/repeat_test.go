@@ -1,0 +1,41 @@
+package grade_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+)
+
+func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
+	earlier, root := course.Stages()[0], t.TempDir()
+	var except []string
+	for _, test := range earlier.Tests[1:] {
+		except = append(except, test.Name)
+	}
+	budget, err := os.ReadFile("../tests/budget/budget.go")
+	require.NoError(t, err)
+	write(t, root, map[string]string{
+		"go.mod":           "module tiny\n\ngo 1.26\n",
+		"budget/budget.go": string(budget),
+		earlier.TestDir + "/old_test.go": fmt.Sprintf(`package old_test
+			import "testing"
+			func %s(t *testing.T) { t.Fatal("wrong") }`, earlier.Tests[0].Name),
+		"9a/new_test.go": `package new_test
+			import ("testing"; "tiny/budget")
+			func TestCost(t *testing.T) { budget.Budget{What: "syncs", Max: 4, Reference: 3, Limit: 2}.Check(t, 6.501) }`,
+	})
+	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{{ID: "9a", TestDir: "9a",
+		Tests: []course.Test{{Name: "TestCost"}, {Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")}}}}})
+	require.NoError(t, err)
+	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3", find(t, report, "TestOld").Message)
+	cost := find(t, report, "TestCost")
+	assert.Equal(t, []grade.Figure{{What: "syncs", Measured: 6.5, Budget: 4, Reference: 3, Limit: 2}}, cost.Figures)
+	assert.Contains(t, cost.Message, "Over budget by 2.5")
+}

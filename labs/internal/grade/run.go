@@ -1,0 +1,447 @@
+// Run: builds the tests of the stages, and runs each test in its own process.
+
+package grade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+// Limits of a test.
+const (
+	DefaultMemoryBytes = 3 << 29 // 1.5 GiB, for the processes of a test together
+	DefaultJobs        = 2       // more would make slow tests time out on a small machine
+	// DefaultStartLimit is generous because the machine may be busy.
+	DefaultStartLimit = 10 * time.Second
+	// startLimitAgain applies once a test binary has hung at startup: the other binaries probably import the same hanging package.
+	startLimitAgain = 3 * time.Second
+)
+
+// Options describe a run. Root and Stages are required.
+type Options struct {
+	Root    string                           // the tree to grade
+	Stages  []course.Stage                   // in the order of the report
+	Only    *regexp.Regexp                   // selects tests by name; nil: all
+	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
+	Jobs    int                              // tests at a time; 0: DefaultJobs
+	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
+	// Fallback returns other changes, for a tree that does not compile with Overlay; nil: no second attempt.
+	Fallback    func(stage string) overlay.Files
+	Race        bool                    // build with the race detector, which needs a C compiler
+	MemoryBytes int64                   // 0: DefaultMemoryBytes
+	HeadBytes   int                     // bytes to keep from the start of a test's output; 0: 192 KiB
+	StartLimit  time.Duration           // a test must begin within this time; 0: DefaultStartLimit
+	Hidden      func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
+	Env         []string                // added to the environment of go build and of the tests
+	// CleanEnv hides the environment from the tests, except PATH, LANG and TZ: it may contain secrets.
+	CleanEnv    bool
+	Args        []string                        // added to the arguments of each test's process, for example -seed=7
+	TraceDir    string                          // directory in the tree for traces of failed runs; "": none
+	Replay      func(stage, test string) string // returns a command that runs the test again; nil: go run ./labs test
+	Observe     func(Event)                     // is called with progress, one call at a time; may be nil
+	StopAtFirst bool                            // stop at the first test that does not pass
+}
+
+// Event is a step of a run. One of the fields after Stage is set.
+type Event struct {
+	Stage    string
+	Building bool        // compiling the tests begins
+	Built    bool        // compiling has ended, with Err if it failed
+	Err      string      // with Built: the compiler's messages
+	Hangs    string      // the program hangs before its first test, and no more tests of the stage are run
+	Started  string      // the test of this name begins
+	Done     *TestResult // a test has ended; do not modify the result
+}
+
+// Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An error means that
+// there is no grade, because the machine lacks something: a go command, disk space. It says what to do.
+func Run(ctx context.Context, opts Options) (*Report, error) {
+	opts = opts.withDefaults()
+	start := time.Now()
+	var err error
+	if opts.Root, err = filepath.Abs(opts.Root); err != nil {
+		return nil, fmt.Errorf("find the tree to grade: %w", err)
+	}
+	dir, err := os.MkdirTemp("", "labs-grade-")
+	if err != nil {
+		return nil, Explain(err)
+	}
+	defer os.RemoveAll(dir)
+
+	r := &runner{opts: opts, scratch: dir}
+	ctx, r.stop = context.WithCancel(ctx)
+	defer r.stop()
+	if err := r.build(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.runTests(ctx); err != nil {
+		return nil, err
+	}
+
+	r.checkBinaries()
+	report := r.report()
+	report.Duration = time.Since(start)
+	return report, nil
+}
+
+func (o Options) withDefaults() Options {
+	if o.Jobs <= 0 {
+		o.Jobs = DefaultJobs
+	}
+	if o.MemoryBytes <= 0 {
+		o.MemoryBytes = DefaultMemoryBytes
+	}
+	if o.HeadBytes <= 0 {
+		o.HeadBytes = outputHeadBytes
+	}
+	if o.StartLimit <= 0 {
+		o.StartLimit = DefaultStartLimit
+	}
+	if o.Hidden == nil {
+		o.Hidden = func(string) bool { return false }
+	}
+	if o.Replay == nil {
+		o.Replay = func(stage, test string) string {
+			return fmt.Sprintf("go run ./labs test %s --run %s", stage, test)
+		}
+	}
+	return o
+}
+
+// runner is the state of Run.
+type runner struct {
+	opts    Options
+	scratch string // a temporary directory
+	stop    context.CancelFunc
+	stages  []*stageRun
+
+	alone sync.RWMutex // each running test holds it shared; a test that must run alone holds it exclusively
+	fault error        // why the machine can't run a test; guarded by alone
+
+	mu   sync.Mutex // guards calls of opts.Observe, and the fields below
+	hung bool       // a program of some stage hangs before its first test
+}
+
+// stageRun is the state of a stage.
+type stageRun struct {
+	course.Stage
+	tests    []course.Test // those that Only selects
+	binary   *binary
+	buildErr string
+	changes  overlay.Files
+	note     string       // a notice about how it was built
+	stubs    []string     // the functions that are not implemented
+	results  []TestResult // parallel to tests; without an outcome until the test has run
+
+	// guarded by runner.mu
+	began bool   // a test has begun
+	hang  string // why the program hangs before its first test, if it does
+}
+
+func (r *runner) observe(e Event) {
+	if r.opts.Observe == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.opts.Observe(e)
+}
+
+// build compiles the tests of the stages one after the other. The go command uses all processors, and two linkers at a
+// time would need too much memory on a small machine.
+func (r *runner) build(ctx context.Context) error {
+	for i, stage := range r.opts.Stages {
+		s := r.newStage(stage)
+		r.stages = append(r.stages, s)
+		if len(s.tests) == 0 || ctx.Err() != nil {
+			continue
+		}
+		r.observe(Event{Stage: s.ID, Building: true})
+		binary, buildErr, err := r.compile(ctx, s, filepath.Join(r.scratch, fmt.Sprintf("stage%d.test", i)))
+		if ctx.Err() != nil {
+			continue // interrupted
+		}
+		if err != nil {
+			return err
+		}
+		s.binary, s.buildErr = binary, buildErr
+		r.observe(Event{Stage: s.ID, Built: true, Err: buildErr})
+	}
+	return nil
+}
+
+// compile compiles a stage's tests with opts.Overlay or, if that fails, with opts.Fallback.
+func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
+	binary, buildErr, err := compile(ctx, r.opts, s, out)
+	if err != nil || buildErr == "" || ctx.Err() != nil {
+		return binary, buildErr, err
+	}
+	explained := explainBuild(buildErr, s)
+	if r.opts.Fallback == nil {
+		return nil, explained, nil
+	}
+	overlaid := s.changes
+	s.changes = r.opts.Fallback(s.ID)
+	if s.changes == nil || len(s.changes.Changes(overlaid)) == 0 {
+		s.changes = overlaid
+		return nil, explained, nil
+	}
+	binary, again, err := compile(ctx, r.opts, s, out)
+	if err == nil && again == "" {
+		s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it does not compile with "+
+			"the reference's:\n%s", s.ID, buildErr)
+	}
+	return binary, again, err
+}
+
+// explainBuild adds a hint to the compiler's messages if they are about a file of the reference.
+func explainBuild(messages string, s *stageRun) string {
+	for _, file := range s.changes.Paths() {
+		if !strings.HasSuffix(file, "_test.go") && strings.Contains(messages, file+":") {
+			return fmt.Sprintf("%s\n%s comes from the reference while stage %s is tested: rename what you declare a second time, "+
+				"and keep the given declarations as they were", messages, file, s.ID)
+		}
+	}
+	return messages
+}
+
+// newStage returns the state of a stage before it is built.
+func (r *runner) newStage(stage course.Stage) *stageRun {
+	s := &stageRun{Stage: stage}
+	// A file that can't be read has no stubs, and does not compile.
+	files, _ := overlay.ReadFiles(r.opts.Root, stage.Files())
+	for _, f := range starter.Unimplemented(files, stage) {
+		s.stubs = append(s.stubs, f.String())
+	}
+	if r.opts.Overlay != nil {
+		s.changes = r.opts.Overlay(stage.ID)
+	}
+	for _, t := range stage.Tests {
+		if r.opts.Only == nil || r.opts.Only.MatchString(t.Name) {
+			s.tests = append(s.tests, t)
+		}
+	}
+	s.results = make([]TestResult, len(s.tests))
+	return s
+}
+
+// runTests runs the tests of all stages, opts.Jobs at a time. It returns an error if the machine can't run one.
+func (r *runner) runTests(ctx context.Context) error {
+	type job struct {
+		s     *stageRun
+		index int
+	}
+	var jobs []job
+	for _, s := range r.stages {
+		for i := range s.tests {
+			jobs = append(jobs, job{s, i})
+		}
+	}
+	if r.opts.First != nil {
+		slices.SortStableFunc(jobs, func(a, b job) int {
+			return order(r.opts.First(a.s.ID, a.s.tests[a.index].Name)) - order(r.opts.First(b.s.ID, b.s.tests[b.index].Name))
+		})
+	}
+	parallel(r.opts.Jobs, len(jobs), func(i int) {
+		if ctx.Err() == nil {
+			r.runJob(ctx, jobs[i].s, jobs[i].index)
+		}
+	})
+	return r.fault
+}
+
+// runJob runs a test of a stage and stores its result. If the machine is at fault, it stops the run.
+func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
+	r.alone.RLock()
+	result := r.runTest(ctx, s, s.tests[index])
+	r.alone.RUnlock()
+	if result.Outcome == NotRun && ctx.Err() == nil {
+		// Another test may have exhausted a resource that this one needs, so run this one again, alone.
+		r.alone.Lock()
+		defer r.alone.Unlock()
+		if result = r.runTest(ctx, s, s.tests[index]); result.Outcome == NotRun && ctx.Err() == nil {
+			r.fault = errors.New(result.Message)
+			r.stop()
+		}
+	}
+	if result.Outcome == NotRun {
+		return
+	}
+	s.results[index] = result
+	r.observe(Event{Stage: s.ID, Done: &result})
+	if r.opts.StopAtFirst && result.Outcome != Passed {
+		r.stop()
+	}
+}
+
+func order(first bool) int {
+	if first {
+		return 0
+	}
+	return 1
+}
+
+// runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is at fault.
+func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestResult {
+	if s.buildErr != "" || s.binary == nil {
+		return r.result(s, t, evaluation{outcome: NotBuilt, message: "the stage's tests do not compile"}, execution{})
+	}
+	if !s.binary.tests[t.Name] {
+		message := fmt.Sprintf("there is no %s in %s", t.Name, s.TestDir)
+		return r.result(s, t, evaluation{outcome: NotBuilt, message: message}, execution{})
+	}
+	if r.hangs(s) {
+		v := evaluation{outcome: NeverBegan, message: "not run: the program hangs before any test begins"}
+		return r.result(s, t, v, execution{})
+	}
+	r.observe(Event{Stage: s.ID, Started: t.Name})
+	exec := execute(ctx, s.binary, t, r.startLimit(), r.opts)
+	if len(s.changes) > 0 {
+		exec.rewrite(func(text string) string { return useLabsCommand(text, s.Stage) })
+	}
+	place := s.binary.place
+	if earlier, ok := t.Repeated(course.Stages()); ok {
+		place.testDir, place.files, place.logs = earlier.TestDir, nil, nil
+	}
+	v := evaluate(exec, place)
+	if v.outcome != Passed && v.outcome != NotImplemented && v.outcome != NotRun {
+		if err := testFault(exec, s.binary); err != nil {
+			v = evaluation{outcome: NotRun, message: err.Error()}
+		}
+	}
+	r.noteBeginning(s, exec, v)
+	return r.result(s, t, v, exec)
+}
+
+func (r *runner) startLimit() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.hung {
+		return min(startLimitAgain, r.opts.StartLimit)
+	}
+	return r.opts.StartLimit
+}
+
+// hangs reports whether the stage's program hangs before its first test.
+func (r *runner) hangs(s *stageRun) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return s.hang != ""
+}
+
+// noteBeginning records whether the program of a stage hangs before its first test.
+func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
+	r.mu.Lock()
+	s.began = s.began || e.began
+	found := v.outcome == NeverBegan && !s.began && s.hang == ""
+	if found {
+		s.hang, r.hung = printable(v.message), true
+	}
+	r.mu.Unlock()
+	if found {
+		r.observe(Event{Stage: s.ID, Hangs: s.hang})
+	}
+}
+
+// goTestSeed matches a go test command that replays a seed.
+var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
+
+// useLabsCommand replaces goTestSeed commands for the stage's tests with labs commands, because go test does not use the overlay.
+func useLabsCommand(text string, s course.Stage) string {
+	return goTestSeed.ReplaceAllStringFunc(text, func(command string) string {
+		m := goTestSeed.FindStringSubmatch(command)
+		if m[1] != "./"+s.TestDir {
+			return command
+		}
+		return fmt.Sprintf("go run ./labs test %s --run %s --seed %s", s.ID, m[2], m[3])
+	})
+}
+
+func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution) TestResult {
+	result := TestResult{
+		Stage: s.ID, Test: t.Name, MaxPoints: t.Points,
+		Outcome: v.outcome, Message: printable(v.message), Unimplemented: v.stubs,
+		Output: printable(exec.output), Duration: exec.duration, Delayed: exec.delayed, Starved: exec.busy,
+		Replay: r.opts.Replay(s.ID, t.Name), TestReplays: exec.replays,
+		Traces: exec.traces, Figures: parseFigures(exec.output),
+	}
+	if v.outcome == Passed {
+		result.Points = t.Points
+	}
+	if len(s.changes) == 0 && !r.opts.Hidden(s.ID) && t.Repeats == "" {
+		race := ""
+		if r.opts.Race {
+			race = "-race "
+		}
+		result.PlainReplay = fmt.Sprintf("go test -trimpath %s-count=1 -run '^%s$' ./%s", race, t.Name, s.TestDir)
+	}
+	return result
+}
+
+// checkBinaries invalidates the results of a stage whose test binary has changed: the code under test may have replaced
+// it.
+func (r *runner) checkBinaries() {
+	for _, s := range r.stages {
+		if s.binary == nil || s.binary.unchanged() {
+			continue
+		}
+		for i := range s.results {
+			if s.results[i].Outcome != "" {
+				s.results[i].Outcome, s.results[i].Points = Failed, 0
+				s.results[i].Message = "the test binary was changed while it was being graded"
+			}
+		}
+	}
+}
+
+// report returns the results in the order of the course.
+func (r *runner) report() *Report {
+	report := &Report{}
+	for _, s := range r.stages {
+		if len(s.tests) == 0 && r.opts.Only != nil {
+			continue
+		}
+		sr := StageResult{Stage: s.Stage, Hidden: r.opts.Hidden(s.ID), BuildError: s.buildErr, Hang: s.hang,
+			Unimplemented: s.stubs}
+		for i, t := range s.tests {
+			result := s.results[i]
+			if result.Outcome == "" {
+				v := evaluation{outcome: NotRun, message: "the run was interrupted before this test's result was known"}
+				result = r.result(s, t, v, execution{})
+				report.Interrupted = true
+			}
+			sr.Tests = append(sr.Tests, result)
+		}
+		if s.note != "" {
+			report.Notices = append(report.Notices, s.note)
+		}
+		report.Stages = append(report.Stages, sr)
+	}
+	return report
+}
+
+// parallel calls do(0) to do(n-1), at most jobs at a time.
+func parallel(jobs, n int, do func(int)) {
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, jobs)
+	for i := range n {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			do(i)
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,47 @@
+package jsonfile_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/jsonfile"
+)
+
+func TestReadReturnsWhatWasWritten(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "deep", "below", "value.json")
+	got := map[string]int{"kept": 1}
+	found, err := jsonfile.Read(path, &got)
+	assert.False(t, found)
+	require.NoError(t, err)
+	assert.Equal(t, 1, got["kept"])
+	for _, want := range []map[string]int{{"a": 1}, {"b": 2, "ü\n": -3}} {
+		require.NoError(t, jsonfile.Write(path, want))
+		got = nil
+		found, err := jsonfile.Read(path, &got)
+		require.True(t, found)
+		require.NoError(t, err)
+		assert.Equal(t, want, got)
+	}
+	entries, err := os.ReadDir(filepath.Dir(path))
+	require.NoError(t, err)
+	assert.Len(t, entries, 1)
+}
+
+func TestFailedWriteKeepsTheOldFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "value.json")
+	const torn = `{"a": 1`
+	require.NoError(t, os.WriteFile(path, []byte(torn), 0o644))
+	var got map[string]int
+	found, err := jsonfile.Read(path, &got)
+	require.True(t, found)
+	assert.Error(t, err)
+	require.NoError(t, os.Mkdir(path+".new", 0o755)) // blocks the temporary file
+	assert.Error(t, jsonfile.Write(path, got), "no error from a write that could not be")
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	assert.Equal(t, torn, string(text))
+}

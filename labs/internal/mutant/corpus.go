@@ -1,0 +1,103 @@
+// The corpus: mutants and variants in TOML files.
+
+package mutant
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+
+	"github.com/BurntSushi/toml"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Kind is the kind of a corpus.
+type Kind struct {
+	dir  string // directory of the files
+	noun string // name of the kind, and the key of its entries in a file
+}
+
+// The kinds.
+var (
+	Mutants  = Kind{"labs/mutants", "mutant"}
+	Variants = Kind{"labs/variants", "variant"}
+)
+
+// Entry is a mutant or a variant.
+type Entry struct {
+	Kind        Kind           `toml:"-"`
+	Stage       string         `toml:"-"`
+	Name        string         `toml:"name"`
+	Bug         string         `toml:"bug"`         // of a mutant: what is wrong
+	Consequence string         `toml:"consequence"` // of a mutant: what it does to the system
+	Survives    string         `toml:"survives"`    // of a mutant that no test can kill: the reason
+	Why         string         `toml:"why"`         // of a variant: why it is correct
+	Edits       []overlay.Edit `toml:"edit"`
+
+	mechanical bool // see Mechanical
+}
+
+var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
+
+// Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check that the edits fit the reference.
+func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
+	name := path.Join(kind.dir, stage.ID+".toml")
+	data, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the corpus: %w", err)
+	}
+	var corpus map[string][]Entry
+	meta, err := toml.Decode(string(data), &corpus)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if unknown := meta.Undecoded(); len(unknown) > 0 {
+		return nil, fmt.Errorf("%s: unknown key %s", name, unknown[0])
+	}
+	seen := map[string]bool{}
+	for key := range corpus {
+		if key != kind.noun {
+			return nil, fmt.Errorf("%s: %q instead of [[%s]]", name, key, kind.noun)
+		}
+	}
+	entries := corpus[kind.noun]
+	for i := range entries {
+		e := &entries[i]
+		e.Kind, e.Stage = kind, stage.ID
+		if problem := e.check(); problem != "" {
+			return nil, fmt.Errorf("%s: %s %d, %q: %s", name, kind.noun, i+1, e.Name, problem)
+		}
+		if seen[e.Name] {
+			return nil, fmt.Errorf("%s: two entries have the name %q", name, e.Name)
+		}
+		seen[e.Name] = true
+	}
+	return entries, nil
+}
+
+func (e *Entry) check() string {
+	switch {
+	case !entryName.MatchString(e.Name):
+		return "the name is not in snake_case"
+	case e.Kind == Mutants && (e.Bug == "" || e.Consequence == ""):
+		return "it needs a bug and a consequence"
+	case e.Kind == Mutants && e.Why != "":
+		return "only variants have a why"
+	case e.Kind == Variants && e.Why == "":
+		return "it needs a why"
+	case e.Kind == Variants && (e.Bug != "" || e.Consequence != "" || e.Survives != ""):
+		return "only mutants have bug, consequence and survives"
+	case len(e.Edits) == 0:
+		return "it has no edits"
+	}
+	return ""
+}

@@ -1,0 +1,293 @@
+// Run: tests the reference, then each entry.
+
+package mutant
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+// Status is the result of an entry.
+type Status string
+
+// The statuses: two for mutants, two for variants, two for both.
+const (
+	Killed   Status = "killed"
+	Survived Status = "survived"
+	Accepted Status = "accepted"
+	Rejected Status = "rejected"
+	Broken   Status = "broken"  // an edit does not fit, or the result does not compile
+	NotRun   Status = "not run" // interrupted, or the machine is at fault
+)
+
+// Result is an entry with its status.
+type Result struct {
+	Entry    Entry
+	Status   Status
+	Test     string        // the first test that failed
+	Outcome  grade.Outcome // of Test
+	Others   []string      // with Options.All: the other tests that failed
+	Message  string        // of Test, or why the entry is broken or was not run
+	Duration time.Duration // of the build and the tests
+}
+
+// Good reports whether the status is the desired one: a mutant was killed or has a reason to survive, a variant was
+// accepted. A mechanical mutant need not compile.
+func (r Result) Good() bool {
+	switch r.Status {
+	case Killed, Accepted:
+		return true
+	case Survived:
+		return r.Entry.Survives != ""
+	case Broken:
+		return r.Entry.mechanical
+	}
+	return false
+}
+
+// Options describe a run.
+type Options struct {
+	Root    string // of the reference
+	Stage   course.Stage
+	Entries []Entry // of Stage
+	// All runs all tests of each entry, not only until the first fails.
+	All  bool
+	Jobs int // entries at a time; default 2
+	// LastKill returns the test that failed the last time, which runs first, or ""; may be nil.
+	LastKill func(Entry) string
+	// Done is called with each result, from several goroutines; may be nil.
+	Done func(Result)
+}
+
+const defaultJobs = 2
+
+// Run returns the results of the entries in their order. It is an error if the reference fails a test. If ctx is
+// cancelled, the remaining entries are NotRun.
+func Run(ctx context.Context, opts Options) ([]Result, error) {
+	if opts.Jobs <= 0 {
+		opts.Jobs = defaultJobs
+	}
+	results := make([]Result, len(opts.Entries))
+	for i, e := range opts.Entries {
+		results[i] = Result{Entry: e, Status: NotRun}
+	}
+	if len(opts.Entries) == 0 {
+		return results, nil
+	}
+	tree, err := overlay.Read(opts.Root)
+	if err != nil {
+		return nil, err
+	}
+	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results, order: newTestOrder()}
+	for i, e := range opts.Entries {
+		if r.changes[i], err = overlay.Apply(tree, e.Edits); err != nil {
+			r.results[i].Status, r.results[i].Message = Broken, err.Error()
+		}
+	}
+	if err := r.buildCommon(ctx, tree); err != nil || ctx.Err() != nil {
+		return results, err
+	}
+	defer r.common.Close()
+	if err := r.checkReference(ctx); err != nil || ctx.Err() != nil {
+		return results, err
+	}
+	err = r.each(func(i int) error {
+		start := time.Now()
+		err := r.entry(ctx, i)
+		results[i].Duration = time.Since(start)
+		if err == nil && results[i].Status != NotRun && opts.Done != nil {
+			opts.Done(results[i])
+		}
+		return err
+	})
+	return results, err
+}
+
+// run is the state of Run. Slices are parallel to Entries.
+type run struct {
+	Options
+	changes  []overlay.Files
+	results  []Result
+	common   *grade.Tests // the reference, with the entries of inCommon: see schemata
+	inCommon map[int]bool
+	traceDir string // see grade.Options
+	order    *testOrder
+}
+
+// each calls do for every entry, Jobs at a time, and returns the first error.
+func (r *run) each(do func(i int) error) error {
+	var group errgroup.Group
+	group.SetLimit(r.Jobs)
+	for i := range r.Entries {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
+}
+
+// buildCommon builds one program of the reference and all entries that fit into it. Those that do not compile are left
+// out.
+func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
+	excluded := map[int]bool{}
+	for {
+		s := newSchemata(tree)
+		r.inCommon = map[int]bool{}
+		for i, changed := range r.changes {
+			if changed != nil && !excluded[i] && s.add(i+1, changed) {
+				r.inCommon[i] = true
+			}
+		}
+		options := r.options(s.files())
+		options.Env = []string{"GOFLAGS=" + s.allErrors()}
+		tests, buildErr, err := grade.Build(ctx, options, r.Stage)
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+		if buildErr == "" {
+			r.common = tests
+			return nil
+		}
+		found := culprits(buildErr)
+		if len(found) == 0 {
+			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s", r.Stage.ID, buildErr)
+		}
+		for n := range found {
+			excluded[n-1] = true
+			if r.Entries[n-1].mechanical {
+				r.results[n-1].Status, r.results[n-1].Message = Broken, "it does not compile"
+			}
+		}
+	}
+}
+
+func (r *run) options(changes overlay.Files) grade.Options {
+	return grade.Options{Root: r.Root, TraceDir: r.traceDir, Overlay: func(string) overlay.Files { return changes }}
+}
+
+// checkReference runs the tests of the stage on the reference.
+func (r *run) checkReference(ctx context.Context) error {
+	var group errgroup.Group
+	group.SetLimit(r.Jobs)
+	for _, t := range r.Stage.Tests {
+		group.Go(func() error {
+			result := r.common.Run(ctx, t)
+			if result.Outcome != grade.Passed && ctx.Err() == nil {
+				return fmt.Errorf("the reference fails %s of stage %s (%s), so mutants can't be tested",
+					t.Name, r.Stage.ID, result.Message)
+			}
+			r.order.passed(t.Name, result.Duration)
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// entry tests entry i.
+func (r *run) entry(ctx context.Context, i int) error {
+	result := &r.results[i]
+	if result.Status == Broken || ctx.Err() != nil {
+		return nil
+	}
+	tests := r.common.WithEnv(Selection(i))
+	if !r.inCommon[i] {
+		own, buildErr, err := grade.Build(ctx, r.options(r.changes[i]), r.Stage)
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+		if buildErr != "" {
+			result.Status, result.Message = Broken, "it does not compile: "+buildErr
+			return nil
+		}
+		defer own.Close()
+		tests = own
+	}
+	r.test(ctx, tests, result)
+	return nil
+}
+
+// test runs the tests of the stage until one fails, or with All every test.
+func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
+	good, bad := Accepted, Rejected
+	if result.Entry.Kind == Mutants {
+		good, bad = Survived, Killed
+	}
+	last := ""
+	if r.LastKill != nil {
+		last = r.LastKill(result.Entry)
+	}
+	order := slices.Clone(r.Stage.Tests)
+	if result.Entry.mechanical { // other entries keep the order, to report the failure that a learner sees first
+		r.order.sort(order)
+	}
+	slices.SortStableFunc(order, func(a, b course.Test) int { return first(b, last) - first(a, last) })
+	for _, t := range order {
+		got := confirmed(t, func() grade.TestResult { return tests.Run(ctx, t) })
+		switch {
+		case got.Outcome == grade.NotRun:
+			if ctx.Err() == nil && result.Test == "" {
+				result.Message = t.Name + ": " + got.Message
+			}
+			return
+		case got.Outcome == grade.Passed:
+			r.order.passed(t.Name, got.Duration)
+		case result.Test != "":
+			result.Others = append(result.Others, t.Name)
+		default:
+			result.Status, result.Test, result.Outcome, result.Message = bad, t.Name, got.Outcome, got.Message
+			r.order.killed(t.Name)
+			if !r.All {
+				return
+			}
+		}
+	}
+	if result.Test == "" {
+		result.Status = good
+	}
+}
+
+// harmlessDelay is less than any limit that a graded test sets on the wall clock.
+const harmlessDelay = time.Second
+
+// confirmed runs a test, and repeats it if a busy machine may have caused its failure. The outcome is NotRun if the second run is
+// starved of processor or disk time.
+func confirmed(t course.Test, run func() grade.TestResult) grade.TestResult {
+	got := run()
+	mayBeLate := got.Outcome == grade.Failed && got.Delayed > harmlessDelay && !t.Seeded // seeded tests have virtual time
+	if got.Starved || mayBeLate {
+		got = run()
+	}
+	if got.Starved {
+		got.Outcome, got.Message = grade.NotRun, "the machine is too busy: try again, or with fewer --jobs"
+	}
+	return got
+}
+
+// first returns 1 for the test with this name and 0 for the others.
+func first(t course.Test, name string) int {
+	if t.Name == name {
+		return 1
+	}
+	return 0
+}
+
+// UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or a mutant is missing.
+func UnusedTests(stage course.Stage, results []Result) []string {
+	var idle []string
+	for _, t := range stage.Tests {
+		busy := slices.ContainsFunc(results, func(r Result) bool {
+			return r.Test == t.Name || slices.Contains(r.Others,
+				t.Name)
+		})
+		if !busy {
+			idle = append(idle, t.Name)
+		}
+	}
+	return idle
+}

@@ -1,0 +1,300 @@
+// Mutant schemata: one program that contains the changed functions of many entries.
+
+package mutant
+
+import (
+	"bytes"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// activeEnv is the environment variable that selects the entry, by its number.
+const activeEnv = "LABS_MUTANT"
+
+// Combine returns the changes that build all entries into one program. Without Selection the program behaves like the unchanged
+// tree. It is an error if an entry changes more than the bodies of functions.
+func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
+	s := newSchemata(tree)
+	for i, e := range entries {
+		changed, err := overlay.Apply(tree, e.Edits)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", e.Name, err)
+		}
+		if !s.add(i+1, changed) {
+			return nil, fmt.Errorf("%s changes more than the bodies of functions", e.Name)
+		}
+	}
+	return s.files(), nil
+}
+
+// Selection returns the environment setting that activates entry i in a program from Combine.
+func Selection(i int) string { return fmt.Sprintf("%s=%d", activeEnv, i+1) }
+
+// schemata collects the functions that entries change, so that one build serves all of them ("mutant schemata", Untch,
+// Offutt and Harrold, ISSTA 1993). An original function begins with a switch that calls the copy of the active entry:
+//
+//	func (l *log) last() uint64 { switch mutantActive { case 17: return l.mutant17_last() }; ...
+type schemata struct {
+	tree    overlay.Files
+	sources map[string]*source // the parsed files of the tree
+	patches map[string]*patch
+	added   map[string]bool // functions that an entry adds, as "dir func" or "dir Type.func"
+}
+
+// patch holds the changes that the entries make to a file.
+type patch struct {
+	cases  map[string][]string // by function: the cases of its switch
+	copies []string
+}
+
+func newSchemata(tree overlay.Files) *schemata {
+	return &schemata{tree: tree, sources: map[string]*source{}, patches: map[string]*patch{}, added: map[string]bool{}}
+}
+
+// add adds entry number n with its changed files. It reports false, and adds nothing, if the entry changes more than the
+// bodies of functions.
+func (s *schemata) add(n int, changed overlay.Files) bool {
+	type change struct{ file, function, text, call string }
+	var changes []change
+	var added []string
+	for _, file := range changed.Paths() {
+		old, fits := s.source(file)
+		now, err := parse(file, changed[file])
+		if !fits || err != nil || old.rest != now.rest {
+			return false
+		}
+		for _, name := range now.names {
+			f, was := now.functions[name], old.functions[name]
+			if was != nil && old.text(was) == now.text(f) {
+				continue
+			}
+			if was == nil {
+				key := path.Dir(file) + " " + name
+				if s.added[key] || slices.Contains(added, key) {
+					return false
+				}
+				added = append(added, key)
+				changes = append(changes, change{file: file, text: now.text(f)})
+				continue
+			}
+			call, ok := dispatch(old, was, now, f, fmt.Sprintf("mutant%d_%s", n, f.Name.Name))
+			if !ok {
+				return false
+			}
+			copied := now.slice(f.Pos(), f.Name.Pos()) + fmt.Sprintf("mutant%d_", n) + now.slice(f.Name.Pos(), f.End())
+			changes = append(changes, change{file, name, copied, fmt.Sprintf("case %d: %s", n, call)})
+		}
+	}
+	for _, key := range added {
+		s.added[key] = true
+	}
+	for _, c := range changes {
+		p := s.patches[c.file]
+		if p == nil {
+			p = &patch{cases: map[string][]string{}}
+			s.patches[c.file] = p
+		}
+		if c.call != "" {
+			p.cases[c.function] = append(p.cases[c.function], c.call)
+		}
+		// The compiler's messages about a copy name this file: see culprits.
+		p.copies = append(p.copies, fmt.Sprintf("//line mutant%d_%s:1\n%s\n", n, path.Base(c.file), c.text))
+	}
+	return true
+}
+
+// culprit matches the file of an entry in the compiler's messages.
+var culprit = regexp.MustCompile(`\bmutant(\d+)_[\w.]+\.go:\d`)
+
+// culprits returns the numbers of the entries that do not compile.
+func culprits(messages string) map[int]bool {
+	numbers := map[int]bool{}
+	for _, m := range culprit.FindAllStringSubmatch(messages, -1) {
+		n, _ := strconv.Atoi(m[1])
+		numbers[n] = true
+	}
+	return numbers
+}
+
+// files returns the changes to the tree.
+func (s *schemata) files() overlay.Files {
+	files := overlay.Files{}
+	for file, p := range s.patches {
+		src := s.sources[file]
+		files[file] = append(src.with(p.cases), []byte("\n"+strings.Join(p.copies, "\n"))...)
+		files[path.Join(path.Dir(file), "zz_labs_mutants.go")] = fmt.Appendf(nil, `package %s
+
+import (
+	"os"
+	"strconv"
+)
+
+var mutantActive, _ = strconv.Atoi(os.Getenv(%q))
+`, src.file.Name.Name, activeEnv)
+	}
+	return files
+}
+
+// allErrors returns flags that make the compiler report all errors of the changed packages instead of the first ten.
+func (s *schemata) allErrors() string {
+	var flags []string
+	for file := range s.patches {
+		flags = append(flags, "-gcflags=./"+path.Dir(file)+"=-e")
+	}
+	slices.Sort(flags)
+	return strings.Join(slices.Compact(flags), " ")
+}
+
+func (s *schemata) source(file string) (*source, bool) {
+	if src := s.sources[file]; src != nil {
+		return src, true
+	}
+	src, err := parse(file, s.tree[file])
+	if err != nil {
+		return nil, false
+	}
+	s.sources[file] = src
+	return src, true
+}
+
+// source is a parsed file.
+type source struct {
+	fset      *token.FileSet
+	file      *ast.File
+	content   []byte
+	functions map[string]*ast.FuncDecl // by "name" or "Type.name"
+	names     []string                 // of the functions, in order
+	rest      string                   // the text of all other declarations
+}
+
+func parse(name string, content []byte) (*source, error) {
+	s := &source{fset: token.NewFileSet(), content: content, functions: map[string]*ast.FuncDecl{}}
+	var err error
+	if s.file, err = parser.ParseFile(s.fset, name, content, parser.SkipObjectResolution); err != nil {
+		return nil, err
+	}
+	for _, d := range s.file.Decls {
+		f, ok := d.(*ast.FuncDecl)
+		if !ok || f.Body == nil || f.Name.Name == "init" || f.Name.Name == "_" {
+			s.rest += s.slice(d.Pos(), d.End()) + "\n"
+			continue
+		}
+		key := f.Name.Name
+		if f.Recv != nil {
+			key = strings.TrimPrefix(s.slice(f.Recv.List[0].Type.Pos(), f.Recv.List[0].Type.End()), "*") + "." + key
+		}
+		s.functions[key] = f
+		s.names = append(s.names, key)
+	}
+	return s, nil
+}
+
+func (s *source) slice(from, to token.Pos) string {
+	return string(s.content[s.fset.Position(from).Offset:s.fset.Position(to).Offset])
+}
+
+func (s *source) text(f *ast.FuncDecl) string { return s.slice(f.Pos(), f.End()) }
+
+// types returns the types of the fields, one for each name.
+func (s *source) types(fields *ast.FieldList) (types []string) {
+	if fields == nil {
+		return nil
+	}
+	for _, f := range fields.List {
+		for range max(1, len(f.Names)) {
+			types = append(types, s.slice(f.Type.Pos(), f.Type.End()))
+		}
+	}
+	return types
+}
+
+// dispatch returns the statement that calls the copy of f from the original function. It reports false if the copy can't
+// take the place of the original: it has another type, is generic, or calls recover, which works only when the deferred function
+// calls it directly.
+func dispatch(old *source, was *ast.FuncDecl, now *source, f *ast.FuncDecl, name string) (string, bool) {
+	same := slices.Equal(old.types(was.Recv), now.types(f.Recv)) &&
+		slices.Equal(old.types(was.Type.Params), now.types(f.Type.Params)) &&
+		slices.Equal(old.types(was.Type.Results), now.types(f.Type.Results))
+	if !same || was.Type.TypeParams != nil || strings.Contains(old.text(was)+now.text(f), "recover()") {
+		return "", false
+	}
+	call := name + "(" + strings.Join(arguments(old, was.Type.Params), ", ") + ")"
+	if was.Recv != nil {
+		call = arguments(old, was.Recv)[0] + "." + call
+	}
+	if was.Type.Results != nil {
+		return "return " + call, true
+	}
+	return call + "; return", true
+}
+
+// arguments returns the arguments of a call that forwards the parameters.
+func arguments(s *source, parameters *ast.FieldList) (passed []string) {
+	for _, p := range parameters.List {
+		suffix := ""
+		if _, variadic := p.Type.(*ast.Ellipsis); variadic {
+			suffix = "..."
+		}
+		for _, n := range p.Names {
+			name := n.Name
+			if name == "_" {
+				name = unnamed(s, n.Pos())
+			}
+			passed = append(passed, name+suffix)
+		}
+		if len(p.Names) == 0 {
+			passed = append(passed, unnamed(s, p.Type.Pos())+suffix)
+		}
+	}
+	return passed
+}
+
+// unnamed returns a name for the unnamed parameter at pos.
+func unnamed(s *source, pos token.Pos) string {
+	return fmt.Sprintf("mutantArgument%d", s.fset.Position(pos).Offset)
+}
+
+// with returns the file with the cases in its functions. Lines keep their numbers.
+func (s *source) with(cases map[string][]string) []byte {
+	inserts := map[int]string{} // by offset
+	replaced := map[int]bool{}  // offsets of the blank identifiers that get a name
+	name := func(fields *ast.FieldList) {
+		if fields == nil {
+			return
+		}
+		for _, field := range fields.List {
+			if len(field.Names) == 0 {
+				inserts[s.fset.Position(field.Type.Pos()).Offset] = unnamed(s, field.Type.Pos()) + " "
+			}
+			for _, n := range field.Names {
+				if n.Name == "_" {
+					at := s.fset.Position(n.Pos()).Offset
+					inserts[at], replaced[at] = unnamed(s, n.Pos()), true
+				}
+			}
+		}
+	}
+	for function, statements := range cases {
+		f := s.functions[function]
+		name(f.Recv)
+		name(f.Type.Params)
+		inserts[s.fset.Position(f.Body.Lbrace).Offset+1] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
+	}
+	var out bytes.Buffer
+	for i, b := range s.content {
+		out.WriteString(inserts[i])
+		if !replaced[i] {
+			out.WriteByte(b)
+		}
+	}
+	return out.Bytes()
+}

@@ -1,0 +1,120 @@
+package mutant
+
+import (
+	"flag"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+var (
+	shrinkStages = flag.String("shrink", "", "shrink the failures of mutants of the stages that match this `pattern`")
+	shrinkEvery  = flag.Int("every", 0, "also shrink the failure of every n-th mutant, even if a test without seeds kills it")
+)
+
+// TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must shrink to at most 20 faults and client
+// calls. Each shrunk trace must pass with the reference. The pages stay in .labs/shrunk.
+func TestFailuresShrink(t *testing.T) {
+	if *shrinkStages == "" {
+		t.Skip("takes minutes: make shrink")
+	}
+	root, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	var sizes []int
+	for _, stage := range course.Stages() {
+		if regexp.MustCompile(*shrinkStages).MatchString(stage.ID) && slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Seeded }) {
+			t.Run(stage.ID, func(t *testing.T) { sizes = append(sizes, shrinkStage(t, root, stage)...) })
+		}
+	}
+	if len(sizes) == 0 {
+		t.Skip("no mutant of these stages needs a seeded test: add -every 5")
+	}
+	slices.Sort(sizes)
+	short, _ := slices.BinarySearch(sizes, 21)
+	t.Logf("%d of %d failures have at most 20 faults and client calls: %v", short, len(sizes), sizes)
+	assert.GreaterOrEqual(t, 10*short, 9*len(sizes))
+}
+
+// shrinkStage returns the number of faults and client calls in each shrunk failure. It leaves out mutants that need a build of their own.
+func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
+	tree, err := overlay.Read(root)
+	require.NoError(t, err)
+	entries, err := Load(root, Mutants, stage)
+	require.NoError(t, err)
+	r := &run{Options: Options{Root: root, Stage: stage, Entries: entries}, traceDir: ".labs/shrunk"}
+	for _, e := range entries {
+		changed, err := overlay.Apply(tree, e.Edits)
+		require.NoError(t, err)
+		r.changes = append(r.changes, changed)
+	}
+	require.NoError(t, r.buildCommon(t.Context(), tree))
+	defer r.common.Close()
+	require.True(t, passesWithoutSeeds(t, r.common, stage))
+	for i, e := range entries {
+		if !r.inCommon[i] || e.Survives != "" {
+			continue
+		}
+		mutant := r.common.WithEnv(Selection(i))
+		onlySeeded := passesWithoutSeeds(t, mutant, stage)
+		if !onlySeeded && (*shrinkEvery == 0 || i%*shrinkEvery != 0) {
+			continue
+		}
+		if size, ok := shrinkFailure(t, r, mutant, fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded)); ok {
+			sizes = append(sizes, size)
+		}
+	}
+	return sizes
+}
+
+// passesWithoutSeeds runs all tests that have no seeds in one process.
+func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) bool {
+	var names []string
+	for _, test := range stage.Tests {
+		if !test.Seeded {
+			names = append(names, test.Name)
+		}
+	}
+	all := "-test.run=^(" + strings.Join(names, "|") + ")$"
+	return program.Run(t.Context(), course.Test{Name: names[0]}, all, "-test.failfast").Outcome == grade.Passed
+}
+
+var shrunkLine = regexp.MustCompile(`from \d+ to (\d+) faults.*`)
+
+// shrinkFailure shrinks the mutant's first failure that leaves a trace. It reports whether there is such a failure.
+func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size int, ok bool) {
+	replayFlag := func(traces []string) string {
+		i := slices.IndexFunc(traces, func(name string) bool { return strings.HasSuffix(name, ".trace") })
+		return "-replay=" + filepath.Join(r.Root, traces[i])
+	}
+	for _, test := range r.Stage.Tests {
+		if !test.Seeded {
+			continue
+		}
+		failed := mutant.Run(t.Context(), test)
+		if len(failed.Traces) == 0 || !strings.Contains(failed.Message, "draw it:") {
+			continue
+		}
+		test.TimeoutSeconds = 60
+		shrunk := mutant.Run(t.Context(), test, replayFlag(failed.Traces))
+		m := shrunkLine.FindStringSubmatch(shrunk.Message + shrunk.Output)
+		if !assert.NotNil(t, m, "%s: the replay is not shrunk: %s %.300s", name, shrunk.Outcome, shrunk.Message) {
+			return 0, false
+		}
+		t.Logf("%s: %s, %.1f s: %s", name, m[0], shrunk.Duration.Seconds(), shrunk.Traces[0])
+		assert.Equal(t, grade.Passed, r.common.Run(t.Context(), test, replayFlag(shrunk.Traces)).Outcome, "the reference with the trace of %s", name)
+		size, _ = strconv.Atoi(m[1])
+		return size, true
+	}
+	return 0, false
+}

@@ -1,0 +1,114 @@
+// The commands of a handout.
+
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/workspace"
+)
+
+// commandTimeout is the time limit of a block of commands. They take less than a tenth of it.
+const commandTimeout = 3 * time.Minute
+
+// checkCommands runs the handout's commands: first those for a new workspace, then those for a solved stage.
+func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
+	dir := filepath.Join(p.dir, "workspace-"+s.ID)
+	tree, err := workspace.FindFor(p.root, p.Table)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	if err := tree.Create(ctx, dir, s.ID, func(string, ...any) {}); err != nil {
+		return []string{err.Error()}, nil
+	}
+	defer os.RemoveAll(dir)
+	for _, phase := range []struct {
+		done  bool
+		kinds []string
+	}{{false, []string{"sh", "sh fails"}}, {true, []string{"sh done"}}} {
+		if phase.done {
+			if problem := p.solve(dir, s); problem != "" {
+				return append(problems, problem), nil
+			}
+		}
+		for _, b := range blocks {
+			for _, kind := range phase.kinds {
+				if b.info != kind {
+					continue
+				}
+				if problem := runBlock(ctx, dir, b.text, kind != "sh fails"); problem != "" {
+					problems = append(problems, fmt.Sprintf("%s:%d: %s", s.Handout, b.line, problem))
+				}
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return problems, err
+		}
+	}
+	return problems, nil
+}
+
+// solve replaces the files of the stage by the reference's.
+func (p *prover) solve(dir string, s course.Stage) string {
+	tree, err := workspace.FindFor(dir, p.Table)
+	if err != nil {
+		return err.Error()
+	}
+	solution, err := tree.Solution(s)
+	if err != nil {
+		return err.Error()
+	}
+	if _, err := solution.Write(); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// runBlock runs a script in dir and returns the problem if its exit status is not the expected one.
+func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
+	output, err := runScript(ctx, dir, script, "")
+	var failed *exec.ExitError
+	switch {
+	case err != nil && !errors.As(err, &failed):
+		return fmt.Sprintf("%v:\n%s", err, tail(output))
+	case succeeds && err != nil:
+		return fmt.Sprintf("it ended with %v:\n%s", err, tail(output))
+	case !succeeds && err == nil:
+		return "it was to fail and succeeded:\n" + tail(output)
+	}
+	return ""
+}
+
+// runScript runs a script in dir as a learner would, and returns what it printed. The error is an *exec.ExitError if its exit
+// status is not 0.
+func runScript(ctx context.Context, dir, script, input string) (output []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", script)
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(input)
+	// A learner may be offline, and does not run inside our make.
+	cmd.Env = append(os.Environ(), "GOPROXY=off", "MAKEFLAGS=", "MAKELEVEL=")
+	cmd.WaitDelay = 5 * time.Second
+	ownGroup(cmd)
+	output, err = cmd.CombinedOutput()
+	endGroup(cmd)
+	if ctx.Err() != nil {
+		err = fmt.Errorf("it did not end within %v", commandTimeout)
+	}
+	return output, err
+}
+
+// tail returns the last lines of the output.
+func tail(output []byte) string {
+	lines := strings.Split(strings.TrimRight(string(output), "\n"), "\n")
+	return strings.Join(lines[max(len(lines)-20, 0):], "\n")
+}

@@ -1,0 +1,210 @@
+// The sessions of a handout with make play.
+
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/workspace"
+)
+
+// prompt is the shell's prompt.
+const prompt = "tinykv> "
+
+// session is a block of a handout that shows make play.
+type session struct {
+	block
+	badger  bool
+	with    string // optimizations to turn on
+	mistake string // the name of a mutant, or ""
+}
+
+// sessions returns the sessions of a handout.
+func (p *prover) sessions(s course.Stage) (list []session) {
+	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
+	for _, b := range blocks {
+		words := strings.Fields(b.info)
+		if len(words) == 0 || words[0] != "console" {
+			continue
+		}
+		shown := session{block: b, badger: slices.Contains(words, "badger")}
+		for _, word := range words {
+			if names, ok := strings.CutPrefix(word, "with="); ok {
+				shown.with = names
+			}
+			if name, ok := strings.CutPrefix(word, "mistake="); ok {
+				shown.mistake = name
+			}
+		}
+		list = append(list, shown)
+	}
+	return list
+}
+
+// playground is a workspace whose program contains the mistakes of all handouts, so that it is built once. An environment
+// variable selects one of them.
+type playground struct {
+	dir      string
+	mistakes []mutant.Entry
+}
+
+// newPlayground creates the workspace. The second result is a mistake in the course.
+func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem error) {
+	g := &playground{dir: filepath.Join(p.dir, "workspace-play")}
+	for _, s := range p.Stages {
+		mutants, err := mutant.Load(p.root, mutant.Mutants, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, shown := range p.sessions(s) {
+			i := slices.IndexFunc(mutants, func(m mutant.Entry) bool { return m.Name == shown.mistake })
+			switch {
+			case i >= 0:
+				g.mistakes = append(g.mistakes, mutants[i])
+			case shown.mistake != "":
+				return nil, fmt.Errorf("%s:%d: stage %s has no mutant %s", s.Handout, shown.line, s.ID, shown.mistake)
+			}
+		}
+	}
+	changes, err := mutant.Combine(p.Reference, g.mistakes)
+	if err != nil {
+		return nil, err
+	}
+	root := filepath.Join(p.dir, "reference-play")
+	if err := changes.Over(p.Reference).WriteTo(root); err != nil {
+		return nil, err
+	}
+	tree, err := workspace.FindFor(root, p.Table)
+	if err != nil {
+		return nil, err
+	}
+	return g, tree.Create(ctx, g.dir, p.Stages[0].ID, func(string, ...any) {})
+}
+
+// checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions into make play: after each
+// stage the learner's code runs in a cluster, and a mistake in it shows there.
+func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	if p.playground == nil {
+		if p.playground, err = p.newPlayground(ctx); err != nil {
+			return []string{err.Error()}, ctx.Err()
+		}
+	}
+	if problem := p.solve(p.playground.dir, s); problem != "" {
+		return []string{problem}, nil
+	}
+	// This builds the program, which the sessions then run at the same time.
+	if problem := runBlock(ctx, p.playground.dir, "echo put a 1 | make play STORES=1", true); problem != "" {
+		return []string{problem}, nil
+	}
+	sessions := p.sessions(s)
+	for _, broken := range []bool{false, true} {
+		if !slices.ContainsFunc(sessions, func(shown session) bool { return (shown.mistake != "") == broken }) {
+			problems = append(problems, s.Handout+" needs a session with make play, and one with a mistake in the code")
+		}
+	}
+	found := make([]string, len(sessions))
+	var playing sync.WaitGroup
+	for i, shown := range sessions {
+		if shown.badger && !p.cgo {
+			continue
+		}
+		playing.Go(func() { found[i] = p.playground.play(ctx, shown) })
+	}
+	playing.Wait()
+	for i, problem := range found {
+		if problem != "" {
+			problems = append(problems, fmt.Sprintf("%s:%d: %s", s.Handout, sessions[i].line, problem))
+		}
+	}
+	return problems, ctx.Err()
+}
+
+// play types a session into the program that make play has built, and returns a problem if the output differs.
+func (g *playground) play(ctx context.Context, shown session) string {
+	var typed, expected []string
+	for line := range strings.Lines(shown.text) {
+		line = strings.TrimRight(line, "\n")
+		if command, ok := strings.CutPrefix(line, prompt); ok {
+			typed = append(typed, command)
+		} else {
+			expected = append(expected, line)
+		}
+	}
+	script := "./bin/kv play --without segmented-log"
+	if shown.with != "" {
+		script += " --with " + shown.with
+	}
+	if shown.badger {
+		script += " --engine badger"
+	}
+	if shown.mistake != "" {
+		i := slices.IndexFunc(g.mistakes, func(m mutant.Entry) bool { return m.Name == shown.mistake })
+		script = mutant.Selection(i) + " " + script
+	}
+	output, err := runScript(ctx, g.dir, script, strings.Join(typed, "\n")+"\n")
+	var failed *exec.ExitError
+	if err != nil && !errors.As(err, &failed) { // a command of the session may fail
+		return fmt.Sprintf("%v:\n%s", err, tail(output))
+	}
+	if missing := unmatched(strings.Split(string(output), "\n"), expected); missing != "" {
+		return fmt.Sprintf("%s does not print %q:\n%s", script, missing, tail(output))
+	}
+	return ""
+}
+
+// unmatched returns the first expected line that the output lacks, or "". The output may have more lines before the first one and
+// after the last one.
+func unmatched(output, expected []string) string {
+	skip := true
+	for _, want := range expected {
+		if want == "…" {
+			skip = true
+			continue
+		}
+		at := slices.IndexFunc(output, func(line string) bool { return matches(line, want) })
+		if at < 0 || at > 0 && !skip {
+			return want
+		}
+		output, skip = output[at+1:], false
+	}
+	return ""
+}
+
+// matches compares the words of a line. In a pipe, errors begin with the number of the line instead of "error".
+func matches(line, want string) bool {
+	got, words := strings.Fields(line), strings.Fields(want)
+	if len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":") {
+		got = append([]string{"error:"}, got[2:]...)
+	}
+	for i, word := range words {
+		if word == "…" && i == len(words)-1 {
+			return true
+		}
+		if i >= len(got) || !matchesWord(got[i], word) {
+			return false
+		}
+	}
+	return len(got) == len(words)
+}
+
+func matchesWord(got, want string) bool {
+	if want == "…" {
+		return true
+	}
+	if want[0] != '<' && want[0] != '>' {
+		return got == want
+	}
+	n, notNumber := strconv.Atoi(got)
+	bound, notBound := strconv.Atoi(want[1:])
+	return notNumber == nil && notBound == nil && (want[0] == '<' && n < bound || want[0] == '>' && n > bound)
+}

@@ -1,0 +1,166 @@
+// Run: the checks, and the order in which they run.
+
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/ast"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Problem is a mistake in the course.
+type Problem struct {
+	Stage string // "1a"
+	Check string // "red"
+	Text  string // what is wrong, where, and what to do
+}
+
+// String returns the problem as text, of several lines if it contains compiler messages.
+func (p Problem) String() string { return p.Stage + " " + p.Check + ": " + p.Text }
+
+// Options describe a run. Reference and Table are required.
+type Options struct {
+	Reference overlay.Files
+	Table     []course.Stage                   // the whole course
+	Stages    []course.Stage                   // to check; nil: all
+	Only      []string                         // names of checks; nil: all
+	Logf      func(format string, args ...any) // is called with the result of each check; may be nil
+}
+
+// check is a check of a stage. An error means that it could not run.
+type check struct {
+	name string
+	runs bool // it runs the stage's tests
+	run  func(ctx context.Context, p *prover, s course.Stage) (problems []string, err error)
+}
+
+// checks are in the order from fast to slow.
+var checks = []check{
+	{"table", false, checkTable},
+	{"handout", false, checkHandout},
+	{"corpus", false, checkCorpus},
+	{"secret", false, checkSecret},
+	{"starter", false, checkStarter},
+	{"red", true, checkRed},
+	{"first", true, checkFirst},
+	{"green", true, checkGreen},
+	{"commands", true, checkCommands},
+	{"play", true, checkPlay},
+}
+
+// Checks returns the names of the checks in the order in which they run.
+func Checks() []string {
+	var names []string
+	for _, c := range checks {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// prover is the state of a run.
+type prover struct {
+	Options
+	root string // a copy of the reference on disk
+	dir  string // the temporary directory that contains root
+	cgo  bool   // there is a C compiler
+
+	playground *playground // of checkPlay; nil before its first stage
+
+	// Caches of checkHandout: the starters of two stages have most files in common.
+	stubs  map[string]overlay.Files // by stage
+	parsed map[string]*ast.File     // by content
+}
+
+// Run checks the stages and returns the problems. An error means that a check could not run, for example without a go
+// command.
+func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
+	if opts.Logf == nil {
+		opts.Logf = func(string, ...any) {}
+	}
+	if opts.Stages == nil {
+		opts.Stages = opts.Table
+	}
+	for _, name := range opts.Only {
+		if !slices.Contains(Checks(), name) {
+			return nil, fmt.Errorf("there is no check %q: use %s", name, strings.Join(Checks(), ", "))
+		}
+	}
+	p, err := newProver(ctx, opts)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(p.dir)) }()
+	for _, text := range course.Check(opts.Table) {
+		problems = append(problems, Problem{"course", "table", text})
+	}
+	for _, c := range checks {
+		if opts.Only != nil && !slices.Contains(opts.Only, c.name) {
+			continue
+		}
+		for _, s := range opts.Stages {
+			if c.runs && s.NeedsC && !p.cgo {
+				opts.Logf("%-4s %-9s left out: the stage needs a C compiler", s.ID, c.name)
+				continue
+			}
+			start := time.Now()
+			found, err := c.run(ctx, p, s)
+			if err == nil {
+				err = ctx.Err()
+			}
+			if err != nil {
+				return problems, fmt.Errorf("prove %s of stage %s: %w", c.name, s.ID, err)
+			}
+			for _, text := range found {
+				problems = append(problems, Problem{s.ID, c.name, text})
+			}
+			opts.Logf("%s", line(s.ID, c.name, found, time.Since(start)))
+		}
+	}
+	return problems, nil
+}
+
+// line formats the result of a check.
+func line(stage, check string, found []string, took time.Duration) string {
+	result := "ok"
+	if len(found) > 0 {
+		result = fmt.Sprintf("%d problem(s)", len(found))
+	}
+	text := fmt.Sprintf("%-4s %-9s %-13s %5.1f s", stage, check, result, took.Seconds())
+	for _, f := range found {
+		text += "\n     " + strings.ReplaceAll(f, "\n", "\n     ")
+	}
+	return text
+}
+
+// newProver copies the reference to a temporary directory, so that nothing changes during the run, and files that git does
+// not track have no effect. Because of -trimpath, both directories share the build cache.
+func newProver(ctx context.Context, opts Options) (*prover, error) {
+	dir, err := os.MkdirTemp("", "labs-proof-")
+	if err != nil {
+		return nil, err
+	}
+	p := &prover{Options: opts, dir: dir, root: filepath.Join(dir, "reference"),
+		stubs: map[string]overlay.Files{}, parsed: map[string]*ast.File{}}
+	if err := opts.Reference.WriteTo(p.root); err != nil {
+		os.RemoveAll(dir)
+		return nil, fmt.Errorf("copy the reference: %w", err)
+	}
+	enabled, err := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED").Output()
+	if err != nil {
+		os.RemoveAll(dir)
+		return nil, fmt.Errorf("run the go command: %w", err)
+	}
+	// The go command prints 0 if it finds no C compiler.
+	p.cgo = strings.TrimSpace(string(enabled)) == "1"
+	return p, nil
+}

@@ -1,0 +1,179 @@
+// The checks that only read files: table, corpus, secret.
+
+package proof
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"path"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
+)
+
+// minContractWords is the minimum length of a doc comment that can specify a function.
+const minContractWords = 12
+
+// checkTable compares the table with the tests and the functions of the reference.
+func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	declared, err := testFunctions(p.Reference.Dir(s.TestDir))
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	for _, t := range s.Tests {
+		if t.Repeats == "" && !slices.Contains(declared, t.Name) {
+			problems = append(problems, fmt.Sprintf("%s is worth %d points but is not in %s",
+				t.Name, t.Points, s.TestDir))
+		}
+	}
+	for _, name := range declared {
+		if !slices.ContainsFunc(s.Tests, func(t course.Test) bool { return t.Name == name }) {
+			problems = append(problems, fmt.Sprintf("%s in %s has no row in the table: say how many points it is worth",
+				name, s.TestDir))
+		}
+	}
+	for _, other := range p.Table {
+		if other.ID != s.ID && other.TestDir == s.TestDir {
+			problems = append(problems, fmt.Sprintf("shares the tests in %s with stage %s", s.TestDir, other.ID))
+		}
+	}
+	contracts, err := starter.Contracts(p.Reference, s)
+	if err != nil {
+		return append(problems, err.Error()), nil
+	}
+	for _, f := range s.Functions {
+		if words := len(strings.Fields(contracts[f.Name])); words < minContractWords {
+			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", f.Name, words))
+		}
+	}
+	if s.ID == p.Table[0].ID {
+		problems = append(problems, p.strayTests()...)
+	}
+	return problems, nil
+}
+
+// strayTests returns directories of tests that belong to no stage.
+func (p *prover) strayTests() (problems []string) {
+	dirs := map[string]bool{}
+	for _, s := range p.Table {
+		dirs[s.TestDir] = true
+	}
+	for name := range p.Reference.Under("labs/tests") {
+		dir := path.Dir(name)
+		if id := path.Base(dir); !dirs[dir] && id[0] >= '0' && id[0] <= '9' {
+			dirs[dir] = true
+			problems = append(problems, fmt.Sprintf("%s holds tests but no stage of the table has them", dir))
+		}
+	}
+	return problems
+}
+
+// testFunctions returns the names of the Test functions of a package.
+func testFunctions(files overlay.Files) ([]string, error) {
+	var names []string
+	for _, name := range files.Paths() {
+		if !strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, files[name], parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range file.Decls {
+			f, ok := d.(*ast.FuncDecl)
+			if !ok || f.Recv != nil || !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
+				continue
+			}
+			if rest := strings.TrimPrefix(f.Name.Name, "Test"); rest == "" || rest[0] < 'a' || rest[0] > 'z' {
+				names = append(names, f.Name.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
+// checkCorpus checks that the edits of all mutants and variants fit.
+func checkCorpus(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
+		entries, err := mutant.Load(p.root, kind, s)
+		if err != nil {
+			problems = append(problems, err.Error())
+			continue
+		}
+		for _, e := range entries {
+			if _, err := overlay.Apply(p.Reference, e.Edits); err != nil {
+				problems = append(problems, fmt.Sprintf("%s: %v", e.Name, err))
+			}
+		}
+	}
+	return problems, nil
+}
+
+// minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by chance.
+const minSecretTokens = 20
+
+// checkSecret searches the workspace that begins with the stage for the bodies of its functions.
+func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	files, err := workspace.Files(p.Reference, p.Table, s.ID)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	solution, err := starter.Solution(p.Reference, s, "")
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	bodies := map[string][]byte{} // by the function's signature
+	for _, text := range solution {
+		_, function, _ := strings.Cut(text, "\nfunc ")
+		signature, body, _ := strings.Cut(function, "{")
+		if tokens, n := tokensOf([]byte(body)); n >= minSecretTokens {
+			bodies[strings.TrimSpace(signature)] = tokens
+		}
+	}
+	for _, name := range files.Paths() {
+		if strings.HasPrefix(name, workspace.Dir+"/") {
+			continue
+		}
+		text, _ := tokensOf(files[name])
+		for function, body := range bodies {
+			if bytes.Contains(text, body) {
+				problems = append(problems, fmt.Sprintf("the body of %s is in %s", function, name))
+			}
+		}
+	}
+	slices.Sort(problems)
+	return problems, nil
+}
+
+// tokensOf returns the Go tokens of a text without semicolons, and their number, so that texts can be compared
+// regardless of layout and comments.
+func tokensOf(text []byte) (tokens []byte, n int) {
+	fset := token.NewFileSet()
+	var s scanner.Scanner
+	s.Init(fset.AddFile("", fset.Base(), len(text)), text, func(token.Position, string) {}, 0)
+	var out bytes.Buffer
+	for {
+		_, tok, lit := s.Scan()
+		if tok == token.EOF {
+			return out.Bytes(), n
+		}
+		if tok == token.SEMICOLON {
+			continue
+		}
+		if lit == "" {
+			lit = tok.String()
+		}
+		out.WriteString(lit + " ")
+		n++
+	}
+}

@@ -1,0 +1,280 @@
+// Board: a table of stages with their points; and the end of a run's output.
+
+package report
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/charmbracelet/lipgloss"
+	"github.com/charmbracelet/lipgloss/table"
+
+	"tinykv/labs/internal/grade"
+)
+
+// Line is a stage on the board.
+type Line struct {
+	Stage, Title      string
+	Given             bool // the reference implements it, so its points do not count unless some were earned
+	Points, MaxPoints int
+	Passed, Tests     int // tests that passed, and all
+	Duration          time.Duration
+	State             string // "passed", "3 of 8 tests", "does not compile", "never gets to a test", "not run yet", ...
+	Note              string // "edited since", or empty
+}
+
+// Lines returns the lines of a report's stages.
+func Lines(r *grade.Report) []Line {
+	var lines []Line
+	for _, s := range r.Stages {
+		lines = append(lines, Line{
+			Stage: s.Stage.ID, Title: s.Stage.Title, Points: s.Points(), MaxPoints: s.MaxPoints(),
+			Passed: s.PassedTests(), Tests: len(s.Tests), Duration: s.Duration(), State: state(s),
+		})
+	}
+	return lines
+}
+
+func state(s grade.StageResult) string {
+	outcomes := map[grade.Outcome]int{}
+	for _, t := range s.Tests {
+		outcomes[t.Outcome]++
+	}
+	switch {
+	case s.Passed():
+		return "passed"
+	case outcomes[grade.NotBuilt] == len(s.Tests) && len(s.Tests) > 0:
+		return "does not compile"
+	case len(s.Tests) == 0:
+		return "no tests"
+	case outcomes[grade.NeverBegan] == len(s.Tests):
+		return "never gets to a test"
+	case outcomes[grade.NotRun] == len(s.Tests):
+		return "not run"
+	case s.PassedTests() == 0 && outcomes[grade.NotImplemented] > 0:
+		return "not implemented"
+	}
+	return fmt.Sprintf("%d of %d tests", s.PassedTests(), len(s.Tests))
+}
+
+// fromReference is the state of a given stage.
+const fromReference = "from the reference"
+
+// MarkGiven marks the lines of the stages that the learner need not implement.
+func MarkGiven(lines []Line, given func(stage string) bool) {
+	for i := range lines {
+		if l := &lines[i]; given(l.Stage) {
+			l.Given, l.State, l.Note = true, fromReference, ""
+		}
+	}
+}
+
+// Open reports whether the stage has tests that have not passed, or should be tested again.
+func (l Line) Open() bool { return !l.Given && (l.Passed < l.Tests || l.Note != "") }
+
+// counts reports whether the line's points are in the sum.
+func (l Line) counts() bool { return !l.Given || l.Points > 0 }
+
+// Board writes a table of stages with a sum, not wider than w. It shortens titles.
+func Board(w io.Writer, lines []Line) error { return boardWithin(w, lines, Columns(w)) }
+
+func boardWithin(w io.Writer, lines []Line, columns int) error {
+	st := newStyle(w)
+	t := table.New().Border(lipgloss.RoundedBorder()).BorderRow(false).
+		Headers("stage", "", "points", "time", "").
+		StyleFunc(func(row, col int) lipgloss.Style {
+			cell := st.renderer.NewStyle().Padding(0, 1)
+			switch {
+			case row == table.HeaderRow || row == len(lines):
+				return cell.Bold(true).AlignHorizontal(align(col))
+			case lines[row].Given && col != 1, col == 4 && lines[row].Note != "":
+				return cell.Faint(true).AlignHorizontal(align(col))
+			case col == 2 || col == 4:
+				return cell.Foreground(st.stateColour(lines[row]).GetForeground()).AlignHorizontal(align(col))
+			}
+			return cell.AlignHorizontal(align(col))
+		})
+	rows := boardRows(lines)
+	cutTitles(rows, columns)
+	for _, row := range rows {
+		t.Row(row...)
+	}
+	_, err := fmt.Fprintln(w, t.Render())
+	return err
+}
+
+// boardRows returns the cells of the lines, and of the sum.
+func boardRows(lines []Line) [][]string {
+	var rows [][]string
+	points, maxPoints, total := 0, 0, time.Duration(0)
+	for _, l := range lines {
+		note := l.State
+		if l.Note != "" {
+			note += ", " + l.Note
+		}
+		if !l.counts() {
+			rows = append(rows, []string{l.Stage, l.Title, "—", "—", note})
+			continue
+		}
+		rows = append(rows, []string{
+			l.Stage, l.Title, fmt.Sprintf("%d/%d", l.Points, l.MaxPoints), boardTime(l.Duration), note,
+		})
+		points, maxPoints, total = points+l.Points, maxPoints+l.MaxPoints, total+l.Duration
+	}
+	return append(rows, []string{"", "all", fmt.Sprintf("%d/%d", points, maxPoints), boardTime(total), ""})
+}
+
+// leastTitle is the minimum length of a title.
+const leastTitle = 10
+
+// cutTitles shortens the titles so that the table is not wider than columns.
+func cutTitles(rows [][]string, columns int) {
+	widths := []int{len("stage"), 0, len("points"), len("time"), 0}
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], lipgloss.Width(cell))
+		}
+	}
+	room := columns - 1 // the left border
+	for i, width := range widths {
+		room -= 3 // the padding and a border
+		if i != 1 {
+			room -= width
+		}
+	}
+	room = max(room, leastTitle)
+	for _, row := range rows {
+		row[1] = Cut(row[1], room)
+	}
+}
+
+func boardTime(d time.Duration) string {
+	if d == 0 {
+		return "—"
+	}
+	return shortTime(d)
+}
+
+func align(col int) lipgloss.Position {
+	if col == 2 || col == 3 {
+		return lipgloss.Right
+	}
+	return lipgloss.Left
+}
+
+func (s style) stateColour(l Line) lipgloss.Style {
+	switch {
+	case l.Tests > 0 && l.Passed == l.Tests:
+		return s.good
+	case l.Passed > 0 || l.State == "not implemented" || strings.HasPrefix(l.State, "not run"):
+		return s.todo
+	}
+	return s.bad
+}
+
+// Summary writes the end of a run's output: the functions that are not implemented, the budgets, a board if there are
+// several stages, and the points.
+func Summary(w io.Writer, r *grade.Report) error {
+	st := newStyle(w)
+	var b strings.Builder
+	if functions, tests := unimplemented(r); len(functions) > 0 {
+		title := "Still slow"
+		if len(tests) > 0 || slices.ContainsFunc(r.Stages, hasStubs) {
+			title = "Not implemented"
+		}
+		fmt.Fprintf(&b, "\n%s\n", st.bold.Render(title))
+		for _, f := range functions {
+			line := st.todo.Render("○") + " " + f
+			if n := tests[f]; n > 0 {
+				line += st.faint.Render(callerCount(n, Columns(w)-markColumns-utf8.RuneCountInString(f)))
+			}
+			fmt.Fprintf(&b, "  %s\n", line)
+		}
+	}
+	b.WriteString("\n")
+	if _, err := io.WriteString(w, b.String()); err != nil {
+		return err
+	}
+	if err := notes(w, r.Notices); err != nil {
+		return err
+	}
+	if err := budgetBoard(w, r, Columns(w)); err != nil {
+		return err
+	}
+	if len(r.Stages) > 1 {
+		if err := Board(w, Lines(r)); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintln(w, st.total(r))
+	return err
+}
+
+// total returns the last line of a run.
+func (s style) total(r *grade.Report) string {
+	passed, tests := 0, 0
+	for _, stage := range r.Stages {
+		passed += stage.PassedTests()
+		tests += len(stage.Tests)
+	}
+	line := fmt.Sprintf("%d of %d points, %d of %s, %s", r.Points(), r.MaxPoints(), passed, plural(tests, "test"),
+		shortTime(r.Duration))
+	if r.Interrupted {
+		line += ", interrupted"
+	}
+	if r.Passed() {
+		return s.good.Bold(true).Render("✓ " + line)
+	}
+	return s.bad.Bold(true).Render("✗ " + line)
+}
+
+// unimplemented returns the stubs of the stages, in the order of the course, then stubs of other stages that tests called. It
+// also returns how many tests called each stub.
+func unimplemented(r *grade.Report) (functions []string, tests map[string]int) {
+	tests = map[string]int{}
+	for _, s := range r.Stages {
+		functions = append(functions, s.Unimplemented...)
+	}
+	for _, t := range r.Each {
+		for _, f := range t.Unimplemented {
+			if !slices.Contains(functions, f) {
+				functions = append(functions, f)
+			}
+			tests[f]++
+		}
+	}
+	return functions, tests
+}
+
+// hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't panic; they are only slow.
+func hasStubs(s grade.StageResult) bool { return len(s.Unimplemented) > 0 && !s.Stage.IsOptimization() }
+
+// callerCount returns how many tests called a stub, in a text of at most the given width.
+func callerCount(tests, columns int) string {
+	text := fmt.Sprintf(" — %d tests stop here", tests)
+	if tests == 1 {
+		text = " — 1 test stops here"
+	}
+	if utf8.RuneCountInString(text) > columns {
+		return fmt.Sprintf(" — %d", tests)
+	}
+	return text
+}
+
+// notes writes notices, followed by an empty line.
+func notes(w io.Writer, all []string) error {
+	for _, notice := range all {
+		if err := Note(w, notice); err != nil {
+			return err
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintln(w)
+	return err
+}

@@ -1,0 +1,59 @@
+// The board of budgets: the learner's costs beside the reference's and the physical limit.
+
+package report
+
+import (
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/charmbracelet/lipgloss"
+	"github.com/charmbracelet/lipgloss/table"
+
+	"tinykv/labs/internal/grade"
+)
+
+// budgetBoard writes the figures of a report, if it has any, in a table that is not wider than columns.
+func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
+	st := newStyle(w)
+	var rows [][]string
+	for s, test := range r.Each {
+		for _, f := range test.Figures {
+			over := st.good.Render("✓")
+			if f.Missed() {
+				over = st.bad.Render(number(f.Measured - f.Budget))
+			}
+			rows = append(rows, []string{s.Stage.ID + " " + f.What, number(f.Measured), number(f.Budget), over,
+				number(f.Reference), number(f.Limit)})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	if excess := lipgloss.Width(st.budgetTable(rows)) - columns; excess > 0 {
+		longest := 0
+		for _, row := range rows {
+			longest = max(longest, lipgloss.Width(row[0]))
+		}
+		for _, row := range rows {
+			row[0] = Cut(row[0], max(longest-excess, leastTitle))
+		}
+	}
+	_, err := fmt.Fprintln(w, st.budgetTable(rows))
+	return err
+}
+
+func (s style) budgetTable(rows [][]string) string {
+	return table.New().Border(lipgloss.RoundedBorder()).BorderColumn(false).
+		Headers("less is better", "yours", "budget", "over", "reference", "limit").Rows(rows...).
+		StyleFunc(func(row, col int) lipgloss.Style {
+			cell := s.renderer.NewStyle().PaddingRight(1).Bold(row == table.HeaderRow)
+			if col == 0 {
+				return cell.PaddingLeft(1)
+			}
+			return cell.AlignHorizontal(lipgloss.Right)
+		}).Render()
+}
+
+// number formats x with at most two decimals.
+func number(x float64) string { return fmt.Sprint(math.Round(100*x) / 100) }

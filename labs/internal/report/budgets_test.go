@@ -1,0 +1,24 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/charmbracelet/lipgloss"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/grade"
+)
+
+func TestBudgetBoardKeepsItsNumbersOnNarrowTerminal(t *testing.T) {
+	r := &grade.Report{Stages: []grade.StageResult{{Tests: []grade.TestResult{{Figures: []grade.Figure{
+		{What: "messages of a put in a cluster of three stores", Measured: 8.3, Budget: 5, Reference: 4, Limit: 2},
+		{What: "syncs", Measured: 3, Budget: 3, Reference: 3, Limit: 2},
+	}}}}}}
+	var out strings.Builder
+	require.NoError(t, budgetBoard(&out, r, 60))
+	assert.Regexp(t, `messages.* 8.3 +5 +3.3 +4 +2 `, out.String())
+	assert.Regexp(t, `syncs +3 +3 +✓ +3 +2 `, out.String())
+	assert.LessOrEqual(t, lipgloss.Width(out.String()), 60)
+}

@@ -1,0 +1,100 @@
+// Gradescope's results.json.
+
+package report
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"tinykv/labs/internal/grade"
+)
+
+type gradescopeReport struct {
+	Score            float64          `json:"score"`
+	ExecutionTime    float64          `json:"execution_time"`
+	Output           string           `json:"output"`
+	OutputFormat     string           `json:"output_format"`
+	Visibility       string           `json:"visibility"`
+	StdoutVisibility string           `json:"stdout_visibility"`
+	Tests            []gradescopeTest `json:"tests"`
+}
+
+type gradescopeTest struct {
+	Name         string   `json:"name"`
+	NameFormat   string   `json:"name_format"`
+	Number       string   `json:"number"`
+	Score        float64  `json:"score"`
+	MaxScore     float64  `json:"max_score"`
+	Status       string   `json:"status"`
+	Output       string   `json:"output"`
+	OutputFormat string   `json:"output_format"`
+	Visibility   string   `json:"visibility"`
+	Tags         []string `json:"tags"`
+}
+
+// Gradescope writes the report as results.json for Gradescope's autograder (gradescope.schema.json). Tests of hidden
+// packs have the visibility "hidden", and no other text mentions them. Without a grade it writes nothing: Gradescope
+// treats an empty file as a failure of the autograder, not as 0 points.
+func Gradescope(w io.Writer, r *grade.Report) error {
+	if r.NotGraded != "" {
+		return nil
+	}
+	out := gradescopeReport{
+		Score: float64(r.Points()), ExecutionTime: seconds(r.Duration), Output: gradescopeOutput(r), OutputFormat: "text",
+		Visibility: "visible", StdoutVisibility: "hidden", Tests: []gradescopeTest{},
+	}
+	for i, s := range r.Stages {
+		for j, t := range s.Tests {
+			out.Tests = append(out.Tests, gradescopeTest{
+				Name: s.Stage.ID + " " + t.Test, NameFormat: "text", Number: fmt.Sprintf("%d.%d", i+1, j+1),
+				Score: float64(t.Points), MaxScore: float64(t.MaxPoints), Status: gradescopeStatus(t),
+				Output: gradescopeTestOutput(t), OutputFormat: "text", Visibility: gradescopeVisibility(s),
+				Tags: []string{s.Stage.ID, string(t.Outcome)},
+			})
+		}
+	}
+	return encode(w, out)
+}
+
+func gradescopeStatus(t grade.TestResult) string {
+	if t.Outcome == grade.Passed {
+		return "passed"
+	}
+	return "failed"
+}
+
+func gradescopeVisibility(s grade.StageResult) string {
+	if s.Hidden {
+		return "hidden"
+	}
+	return "visible"
+}
+
+// gradescopeOutput returns the text above the tests. It has no notices, which are for instructors.
+func gradescopeOutput(r *grade.Report) string {
+	var b strings.Builder
+	if r.Interrupted {
+		b.WriteString("The run was interrupted; tests that did not run earned nothing.\n")
+	}
+	for _, s := range r.Stages {
+		if s.BuildError != "" && !s.Hidden {
+			fmt.Fprintf(&b, "Stage %s does not compile:\n%s\n", s.Stage.ID, s.BuildError)
+		}
+		if s.Hang != "" && !s.Hidden {
+			fmt.Fprintf(&b, "Stage %s never gets to a test:\n%s\n", s.Stage.ID, s.Hang)
+		}
+	}
+	return b.String()
+}
+
+func gradescopeTestOutput(t grade.TestResult) string {
+	if t.Outcome == grade.Passed {
+		return ""
+	}
+	text := t.Message
+	if t.Replay != "" {
+		text += "\nRun it again: " + t.Replay
+	}
+	return text
+}

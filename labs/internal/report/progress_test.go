@@ -1,0 +1,262 @@
+package report_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/report"
+)
+
+var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
+	{Name: "TestRight", Points: 5}, {Name: "TestWrong", Points: 4}, {Name: "TestHole", Points: 2}, {Name: "TestLate",
+		Points: 1},
+	{Name: "TestBoom", Points: 1}, {Name: "TestNever", Points: 3}}}}
+
+const plainProgress = `1a  The engine
+  ✓ TestRight   5/5   0.12 s
+  ✗ TestWrong   0/4   0.12 s
+      got <nil> & 3
+      want 4
+      at labs/tests/1a/get_test.go:12
+      replay: go run ./labs test 1a --run TestWrong --seed 7
+      output: out/1a/TestWrong
+  ○ TestHole    0/2  not implemented: Engine.Write in kv/engine/badger/write.go
+  ✗ TestLate    0/1   0.12 s
+      timed out: still running after 10s, so it was stopped
+      again:  go run ./labs test 1a --run TestLate
+      or:     go test -count=1 -run '^TestLate$' ./labs/tests/1a
+      output: out/1a/TestLate
+  ✗ TestBoom    0/1   0.12 s
+      crashed: panic: boom
+      again:  go run ./labs test 1a --run TestBoom
+      or:     go test -count=1 -run '^TestBoom$' ./labs/tests/1a
+      output: out/1a/TestBoom
+  · 1 test not run
+`
+
+// The results arrive in another order. Each is printed as soon as all before it are known.
+func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
+	r := sample()
+	var out bytes.Buffer
+	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{
+		Saved: func(stage, test string, _ grade.TestResult) string { return "out/" + stage + "/" + test },
+	})
+	p.Observe(grade.Event{Stage: "1a", Building: true})
+	p.Observe(grade.Event{Stage: "1a", Built: true})
+	for _, i := range []int{1, 0, 4, 2, 3} {
+		result := r.Stages[0].Tests[i]
+		p.Observe(grade.Event{Stage: "1a", Started: result.Test})
+		p.Observe(grade.Event{Stage: "1a", Done: &result})
+		if i == 1 {
+			assert.LessOrEqual(t, out.Len(), 0, "TestWrong is shown before TestRight, which comes first:\n%s", out.String())
+		}
+		if i == 0 {
+			assert.Contains(t, out.String(), "TestWrong", "TestRight and TestWrong are known and not shown")
+		}
+	}
+	p.Finish(r)
+	assert.Equal(t, plainProgress, out.String())
+}
+
+// The output is not a terminal, which counts as 80 columns.
+func TestProgressFitsTheTerminal(t *testing.T) {
+	for want, stubs := range map[string][]string{
+		"0/2  not implemented: walk in scan.go\n":  {"walk in scan.go"},
+		"0/2  not implemented: walk\n":             {"walk in kv/engine/badger/scan.go"},
+		"0/2  needs iterator.walkBothWays\n":       {"iterator.walkBothWays in kv/engine/badger/scan.go"},
+		"0/2  needs iterator.walkBothWays, ite…\n": {"iterator.walkBothWays in scan.go", "iterator.seek in scan.go"},
+	} {
+		test := grade.TestResult{
+			Stage: "1a", Test: "TestForgottenIteratorIsClosedInTime", MaxPoints: 2, Outcome: grade.NotImplemented, Unimplemented: stubs,
+			Message: "not implemented: " + strings.Join(stubs, ", "),
+		}
+		stage := course.Stage{ID: "1a", Tests: []course.Test{{Name: test.Test, Points: 2}}}
+		r := &grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: stubs, Tests: []grade.TestResult{test}}}}
+		var out bytes.Buffer
+		report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{}).Finish(r)
+		require.NoError(t, report.Summary(&out, r))
+		for line := range strings.Lines(out.String()) {
+			assert.LessOrEqual(t, utf8.RuneCountInString(strings.TrimSuffix(line, "\n")), 80, line)
+		}
+		assert.Contains(t, out.String(), want)
+		assert.Contains(t, out.String(), "○ "+stubs[0])
+	}
+}
+
+func TestProgressShowsFirstTestsFirst(t *testing.T) {
+	r := sample()
+	var out bytes.Buffer
+	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{
+		First: func(_, test string) bool { return test == "TestBoom" },
+	})
+	p.Finish(r)
+	boom, right := strings.Index(out.String(), "TestBoom"), strings.Index(out.String(), "TestRight")
+	assert.GreaterOrEqual(t, boom, 0, "TestBoom failed the last time and is not shown first:\n%s", out.String())
+	assert.LessOrEqual(t, boom, right, "TestBoom failed the last time and is not shown first:\n%s", out.String())
+}
+
+func TestLaterFailuresAreBrief(t *testing.T) {
+	stage := course.Stage{ID: "1a"}
+	result := grade.StageResult{Stage: stage}
+	for i := range 7 {
+		name := "Test" + string(rune('A'+i))
+		stage.Tests = append(stage.Tests, course.Test{Name: name, Points: 1})
+		result.Tests = append(result.Tests, grade.TestResult{Stage: "1a", Test: name, Outcome: grade.Failed, Message: "a rule is broken\ngot 3"})
+	}
+	var out bytes.Buffer
+	report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{}).Finish(&grade.Report{Stages: []grade.StageResult{result}})
+	assert.Equal(t, 7, strings.Count(out.String(), "a rule is broken"))
+	assert.Equal(t, 5, strings.Count(out.String(), "got 3"))
+}
+
+func TestFinishRemovesTheLastLine(t *testing.T) {
+	r := sample()
+	var out bytes.Buffer
+	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{Live: true})
+	p.Observe(grade.Event{Stage: "1a", Started: "TestRight"})
+	p.Finish(r)
+	assert.Contains(t, out.String(), "0/6")
+	assert.NotContains(t, out.String()[strings.LastIndex(out.String(),
+		"\x1b[2K"):], "0/6")
+}
+
+func TestBuildErrorIsPrintedOnce(t *testing.T) {
+	r := sample()
+	stages := []course.Stage{{ID: "1b", Title: "The raw service", Tests: []course.Test{{Name: "TestGet", Points: 6}}}}
+	var out bytes.Buffer
+	p := report.NewProgress(&out, stages, nil, report.ProgressOptions{})
+	p.Finish(r)
+	want := "1b  The raw service\n  ✗ it does not compile, so it earns 0 points:\n" +
+		"    kv/raw/get.go:3:1: syntax error <here>\n"
+	assert.Equal(t, want, out.String())
+}
+
+func TestHangIsPrintedOnce(t *testing.T) {
+	const hang = "the program hangs before any test begins: 10s after its start none had\nit was at kv/raw/get.go:3"
+	stage := course.Stage{ID: "1b", Title: "The raw service", Tests: []course.Test{{Name: "TestGet"}, {Name: "TestPut"}}}
+	result := grade.StageResult{Stage: stage, Hang: hang}
+	for i, message := range []string{hang, "not run"} {
+		result.Tests = append(result.Tests, grade.TestResult{
+			Stage: "1b", Test: stage.Tests[i].Name, Outcome: grade.NeverBegan, Message: message,
+		})
+	}
+	want := "1b  The raw service\n  ✗ it never gets to a test, so it earns 0 points:\n    " +
+		strings.ReplaceAll(hang, "\n", "\n    ") + "\n"
+	for _, live := range []bool{false, true} { // from events, or from the report alone
+		var out bytes.Buffer
+		p := report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{})
+		if live {
+			p.Observe(grade.Event{Stage: "1b", Hangs: hang})
+			for i := range result.Tests {
+				p.Observe(grade.Event{Stage: "1b", Done: &result.Tests[i]})
+			}
+		}
+		p.Finish(&grade.Report{Stages: []grade.StageResult{result}})
+		assert.Equal(t, want, out.String())
+	}
+}
+
+func TestSummaryCallsOptimizationsSlow(t *testing.T) {
+	stage := course.Stage{ID: "5a", Slow: map[string]string{}}
+	var out bytes.Buffer
+	require.NoError(t, report.Summary(&out, &grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: []string{"send"}}}}))
+	assert.Contains(t, out.String(), "Still slow\n  ○ send\n")
+}
+
+func TestSummaryListsStubs(t *testing.T) {
+	var out bytes.Buffer
+	require.NoError(t, report.Summary(&out, sample()))
+	for _, want := range []string{
+		"Not implemented\n  ○ Engine.Get in kv/engine/badger/read.go\n" +
+			"  ○ Engine.Write in kv/engine/badger/write.go — 1 test stops here\n", "note: not used: go.mod\n",
+		"✗ 12 of 29 points, 2 of 9 tests, 3.0 s, interrupted\n", "does not compile", "1 of 7 tests",
+	} {
+		assert.Contains(t, out.String(), want)
+	}
+	assert.NotContains(t, out.String(), "\x1b", "the summary has colours although it is not written to a terminal")
+}
+
+func TestStoredResultsGiveTheSameBoard(t *testing.T) {
+	r := sample()
+	root := t.TempDir()
+	last, err := report.ReadLast(root)
+	require.NoError(t, err)
+	stage := r.Stages[0].Stage
+	for i := range r.Stages[0].Tests {
+		test := &r.Stages[0].Tests[i]
+		test.Duration = time.Duration(i*i) * 7 * time.Millisecond
+		test.Outcome = []grade.Outcome{grade.Passed, grade.NotBuilt, grade.Failed}[i%3]
+		test.Points = (3 - i%3) / 3 * test.MaxPoints
+		stage.Tests = append(stage.Tests, course.Test{Name: test.Test, Points: test.MaxPoints})
+	}
+	last.Add(r, nil, time.Unix(1, 0))
+	require.NoError(t, last.Write(root))
+	last, err = report.ReadLast(root)
+	require.NoError(t, err)
+	now, then := report.Lines(r)[0], last.Lines([]course.Stage{stage}, func(course.Stage) string { return "" })[0]
+	assert.Equal(t, then, now)
+	assert.NotZero(t, now.Duration)
+}
+
+func TestLastResultsAreStored(t *testing.T) {
+	root := t.TempDir()
+	last, err := report.ReadLast(root)
+	require.NoError(t, err)
+	sources := func(course.Stage) string { return "then" }
+	line := last.Lines(shown, sources)[0]
+	assert.Equal(t, "not run yet", line.State)
+	assert.Equal(t, 16, line.MaxPoints)
+	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
+	require.NoError(t, last.Write(root))
+	last, err = report.ReadLast(root)
+	require.NoError(t, err)
+	line = last.Lines(shown, sources)[0]
+	assert.Equal(t, 5, line.Points)
+	assert.Equal(t, 1, line.Passed)
+	assert.Equal(t, 6, line.Tests)
+	assert.Equal(t, "1 of 6 tests", line.State)
+	assert.Empty(t, line.Note)
+	line = last.Lines(shown, func(course.Stage) string { return "now" })[0]
+	assert.Equal(t, 5, line.Points)
+	assert.Equal(t, "edited since", line.Note)
+	assert.True(t, last.Failed("1a", "TestWrong"), "of the three, only TestWrong is known to have failed")
+	assert.False(t, last.Failed("1a", "TestRight"), "of the three, only TestWrong is known to have failed")
+	assert.False(t, last.Failed("1a", "TestNever"), "of the three, only TestWrong is known to have failed")
+	_, kept := last.Tests["midterm/1a"]
+	assert.False(t, kept, "the results of a hidden pack were kept in the tree")
+}
+
+func TestPartialRunKeepsOtherResults(t *testing.T) {
+	last, err := report.ReadLast(t.TempDir())
+	require.NoError(t, err)
+	last.Add(sample(), map[string]string{"1a": "then"}, time.Unix(1, 0))
+	again := sample()
+	again.Stages = again.Stages[:1]
+	again.Stages[0].Tests = again.Stages[0].Tests[1:2]
+	again.Stages[0].Tests[0].Outcome, again.Stages[0].Tests[0].Points = grade.Passed, 4
+	last.Add(again, map[string]string{"1a": "now"}, time.Unix(2, 0))
+	line := last.Lines(shown, func(course.Stage) string { return "now" })[0]
+	assert.Equal(t, 9, line.Points)
+	assert.Equal(t, "edited since", line.Note)
+}
+
+func TestDamagedResultsFileIsAnError(t *testing.T) {
+	for _, content := range []string{"{", `{"format": 99}`} {
+		root := t.TempDir()
+		file := filepath.Join(root, report.LastFile)
+		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o644))
+		_, err := report.ReadLast(root)
+		assert.ErrorContains(t, err, "remove the file", content)
+	}
+}

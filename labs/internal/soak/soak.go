@@ -1,0 +1,328 @@
+// Run: distributes the seeds to processes until all have run, or the time is over.
+
+package soak
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+)
+
+const (
+	spanTime           = 3 * time.Second // for a span: short enough to stop soon, long compared with the start of a process
+	firstSpan          = 8               // seeds in a span, while the speed is not known
+	maxSpan            = 5000
+	minLimit           = 30 * time.Second // minimum time limit of a process
+	firstLimit         = 2 * time.Minute  // minimum while the speed is not known
+	slowness           = 10               // time limit, as a multiple of the expected time
+	defaultMaxFailures = 5
+)
+
+// Span is the work of one process: the seeds First, First+1, ... of a test. Test.Timeout is its time limit.
+type Span struct {
+	Test  course.Test
+	First uint64
+	Seeds uint64
+}
+
+// Failure is a seed with which a test fails. Seed is 0 if the failure does not depend on it.
+type Failure struct {
+	Test   course.Test
+	Seed   uint64
+	Result grade.TestResult
+}
+
+// Options describe a run. Tests, RunSpan, and Seeds or For are required.
+type Options struct {
+	Tests       []course.Test
+	First       uint64        // the first seed; default 1
+	Seeds       uint64        // of each test; 0: no limit
+	For         time.Duration // begin no span after this time; 0: no limit
+	Jobs        int           // spans at a time; default 2
+	MaxFailures int           // of a test before it is given up; default 5
+
+	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in a process of its own
+	// Failed is called with each failure, Progress after each span. Calls do not overlap. Both may be nil.
+	Failed   func(Failure)
+	Progress func(Result)
+}
+
+// Result summarizes a run.
+type Result struct {
+	Done        uint64 // seeds that have run, of all tests
+	Total       uint64 // seeds to run; 0 without a limit
+	Failures    int
+	GivenUp     []string // tests that were given up
+	Interrupted bool
+	Took        time.Duration
+}
+
+// Good reports whether all seeds have run, and none failed.
+func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
+
+// Run runs the seeds. It returns when all have run, For is over, every test is given up, or ctx is cancelled.
+func Run(ctx context.Context, opts Options) Result {
+	r := newRun(opts)
+	defer context.AfterFunc(ctx, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.changed.Broadcast()
+	})()
+	var workers sync.WaitGroup
+	for range cmp.Or(opts.Jobs, 2) {
+		workers.Go(func() {
+			for {
+				span, ok := r.take(ctx)
+				if !ok {
+					return
+				}
+				begin := time.Now()
+				result := opts.RunSpan(ctx, span)
+				r.finish(ctx, span, result, time.Since(begin))
+			}
+		})
+	}
+	workers.Wait()
+	r.reportSuspects()
+	r.result.Interrupted = ctx.Err() != nil
+	r.result.Took = time.Since(r.began)
+	return r.result
+}
+
+// run is the state of Run.
+type run struct {
+	opts  Options
+	began time.Time
+
+	mu      sync.Mutex // guards the fields below, and calls of Failed and Progress
+	changed *sync.Cond
+	tests   []*progress
+	running int // spans
+	result  Result
+}
+
+// progress is the state of a test.
+type progress struct {
+	test    course.Test
+	next    uint64  // the first seed that has not been in a span
+	end     uint64  // the seed after the last; 0 without a limit
+	queue   []Span  // spans to run first
+	handed  uint64  // seeds in spans so far: the test with the fewest is next
+	rate    float64 // seeds per second; 0 if unknown
+	running int     // running spans
+	givenUp bool
+
+	failures int
+	suspects map[uint64]grade.TestResult // seeds that failed in a longer span, and are not reported yet
+}
+
+func newRun(opts Options) *run {
+	r := &run{opts: opts, began: time.Now()}
+	r.changed = sync.NewCond(&r.mu)
+	r.opts.MaxFailures = cmp.Or(opts.MaxFailures, defaultMaxFailures)
+	r.opts.First = cmp.Or(opts.First, 1)
+	for _, t := range opts.Tests {
+		p := &progress{test: t, next: r.opts.First, suspects: map[uint64]grade.TestResult{}}
+		if opts.Seeds > 0 {
+			p.end = p.next + opts.Seeds
+		}
+		r.tests = append(r.tests, p)
+	}
+	r.result.Total = opts.Seeds * uint64(len(opts.Tests))
+	return r
+}
+
+// take waits for the next span. It returns false when there are no more.
+func (r *run) take(ctx context.Context) (Span, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for {
+		over := r.opts.For > 0 && time.Since(r.began) >= r.opts.For
+		if ctx.Err() != nil || over {
+			return Span{}, false
+		}
+		var best *progress
+		for _, p := range r.tests {
+			if p.hasWork() && (best == nil || p.handed < best.handed) {
+				best = p
+			}
+		}
+		if best != nil {
+			r.running++
+			best.running++
+			return best.take(), true
+		}
+		if r.running == 0 {
+			r.changed.Broadcast()
+			return Span{}, false
+		}
+		r.changed.Wait() // a running span may return seeds to the queue
+	}
+}
+
+func (p *progress) hasWork() bool {
+	return !p.givenUp && (len(p.queue) > 0 || p.end == 0 || p.next < p.end)
+}
+
+// take returns the next span of the test.
+func (p *progress) take() Span {
+	span := Span{First: p.next}
+	if n := len(p.queue); n > 0 {
+		span = p.queue[n-1]
+		p.queue = p.queue[:n-1]
+	} else {
+		span.Seeds = firstSpan
+		if p.rate > 0 {
+			span.Seeds = uint64(min(max(p.rate*spanTime.Seconds(), 1), maxSpan))
+		}
+		if p.end > 0 {
+			span.Seeds = min(span.Seeds, p.end-p.next)
+		}
+		p.next += span.Seeds
+		p.handed += span.Seeds
+	}
+	span.Test = p.test
+	limit := firstLimit
+	if p.rate > 0 {
+		limit = max(minLimit, time.Duration(slowness*float64(span.Seeds)/p.rate*float64(time.Second)))
+	}
+	span.Test.TimeoutSeconds = int(limit / time.Second)
+	return span
+}
+
+// finish processes the result of a span.
+func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.changed.Broadcast()
+	r.running--
+	p := r.tests[slices.IndexFunc(r.tests, func(p *progress) bool { return p.test.Name == span.Test.Name })]
+	p.running--
+	if p.givenUp || result.Outcome == grade.NotRun && ctx.Err() != nil {
+		return
+	}
+	switch result.Outcome {
+	case grade.Passed:
+		if r.passedWithSuspects(p, span) {
+			break
+		}
+		p.rate = float64(span.Seeds) / took.Seconds()
+		r.result.Done += span.Seeds
+	case grade.NotImplemented, grade.NotBuilt, grade.NeverBegan, grade.NotRun:
+		r.fail(p, Failure{Test: p.test, Result: result})
+		p.giveUp(&r.result)
+	default:
+		r.failed(p, span, result)
+	}
+	if r.opts.Progress != nil {
+		r.result.Took = time.Since(r.began)
+		r.opts.Progress(r.result)
+	}
+}
+
+// failed reports the failure of a span of one seed, or splits and requeues a longer span to find the failing seed.
+func (r *run) failed(p *progress, span Span, result grade.TestResult) {
+	seeds := seedsOf(result, span)
+	switch {
+	case len(seeds) > 0 && span.Seeds > 1:
+		// Several seeds may have failed. The first runs again alone, to get output for this seed only. The seeds after it run again as
+		// one span.
+		good := seeds[0] - span.First
+		r.result.Done += good
+		if good+1 < span.Seeds {
+			p.queue = append(p.queue, Span{First: seeds[0] + 1, Seeds: span.Seeds - good - 1})
+		}
+		p.queue = append(p.queue, Span{First: seeds[0], Seeds: 1})
+		for _, seed := range seeds {
+			p.suspects[seed] = result
+		}
+	case span.Seeds > 1:
+		half := span.Seeds / 2
+		p.queue = append(p.queue,
+			Span{First: span.First + half, Seeds: span.Seeds - half}, Span{First: span.First, Seeds: half})
+	default:
+		r.failedWith(p, span.First, result)
+	}
+}
+
+// failedWith processes the failure of a single seed.
+func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
+	delete(p.suspects, seed)
+	p.failures++
+	r.result.Done++
+	r.fail(p, Failure{Test: p.test, Seed: seed, Result: result})
+	if p.failures >= r.opts.MaxFailures && (p.hasWork() || p.running > 0) {
+		p.giveUp(&r.result)
+	}
+}
+
+// passedWithSuspects reports seeds that failed in a longer span but passed alone: the test is not deterministic.
+func (r *run) passedWithSuspects(p *progress, span Span) bool {
+	var again []uint64
+	for seed := range p.suspects {
+		if seed >= span.First && seed-span.First < span.Seeds {
+			again = append(again, seed)
+		}
+	}
+	slices.Sort(again)
+	for _, seed := range again {
+		r.failedWith(p, seed, p.suspects[seed])
+	}
+	if len(again) > 0 {
+		r.result.Done += span.Seeds - uint64(len(again))
+	}
+	return len(again) > 0
+}
+
+// reportSuspects reports failures whose seeds did not run again before the end.
+func (r *run) reportSuspects() {
+	for _, p := range r.tests {
+		for _, seed := range slices.Sorted(maps.Keys(p.suspects)) {
+			if !p.givenUp {
+				r.failedWith(p, seed, p.suspects[seed])
+			}
+		}
+	}
+}
+
+func (r *run) fail(p *progress, f Failure) {
+	r.result.Failures++
+	if r.opts.Failed != nil {
+		r.opts.Failed(f)
+	}
+}
+
+func (p *progress) giveUp(result *Result) {
+	p.givenUp = true
+	if !slices.Contains(result.GivenUp, p.test.Name) {
+		result.GivenUp = append(result.GivenUp, p.test.Name)
+	}
+}
+
+// seedFlag matches a seed in a command.
+var seedFlag = regexp.MustCompile(`-seed[= ](\d+)`)
+
+// seedsOf returns the seeds of the span in the replay commands of a failed test, sorted.
+func seedsOf(result grade.TestResult, span Span) []uint64 {
+	var seeds []uint64
+	for _, command := range result.TestReplays {
+		m := seedFlag.FindStringSubmatch(command)
+		if m == nil {
+			continue
+		}
+		seed, err := strconv.ParseUint(m[1], 10, 64)
+		if err == nil && seed >= span.First && seed-span.First < span.Seeds {
+			seeds = append(seeds, seed)
+		}
+	}
+	slices.Sort(seeds)
+	return slices.Compact(seeds)
+}

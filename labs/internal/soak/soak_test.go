@@ -1,0 +1,201 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+)
+
+// fakeTests simulates tests. Each seed takes ten milliseconds; some seeds fail, some crash the process, some hang.
+type fakeTests struct {
+	named, crash, hang []uint64
+
+	mu     sync.Mutex
+	passed map[string]map[uint64]int // by seed, how often it passed
+	most   time.Duration             // the longest span
+}
+
+func (fake *fakeTests) runSpan(ctx context.Context, span Span) grade.TestResult {
+	begin := time.Now()
+	defer func() {
+		fake.mu.Lock()
+		defer fake.mu.Unlock()
+		fake.most = max(fake.most, time.Since(begin))
+	}()
+	for seed := span.First; seed < span.First+span.Seeds; seed++ {
+		if !sleep(ctx, 10*time.Millisecond) {
+			return grade.TestResult{Outcome: grade.NotRun}
+		}
+		switch {
+		case slices.Contains(fake.named, seed):
+			fake.count(span.Test, span.First, seed)
+			command := fmt.Sprintf("go test ./x -count=1 -run '^%s$' -seed=%d", span.Test.Name, seed)
+			return grade.TestResult{Outcome: grade.Failed, TestReplays: []string{command}}
+		case slices.Contains(fake.crash, seed):
+			return grade.TestResult{Outcome: grade.Crashed}
+		case slices.Contains(fake.hang, seed):
+			if !sleep(ctx, span.Test.Timeout()) {
+				return grade.TestResult{Outcome: grade.NotRun}
+			}
+			return grade.TestResult{Outcome: grade.TimedOut}
+		}
+	}
+	fake.count(span.Test, span.First, span.First+span.Seeds)
+	return grade.TestResult{Outcome: grade.Passed}
+}
+
+// count records that the seeds from first up to end, exclusive, passed.
+func (fake *fakeTests) count(test course.Test, first, end uint64) {
+	fake.mu.Lock()
+	defer fake.mu.Unlock()
+	if fake.passed == nil {
+		fake.passed = map[string]map[uint64]int{}
+	}
+	if fake.passed[test.Name] == nil {
+		fake.passed[test.Name] = map[uint64]int{}
+	}
+	for seed := first; seed < end; seed++ {
+		fake.passed[test.Name][seed]++
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+var two = []course.Test{{Name: "TestOne"}, {Name: "TestTwo"}}
+
+func TestEverySeedRunsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeTests{named: []uint64{7, 8, 700}, crash: []uint64{20, 1000}, hang: []uint64{333}}
+		reported := map[string][]uint64{}
+		var last Result
+		result := Run(t.Context(), Options{
+			Tests: two, Seeds: 1000, Jobs: 3, MaxFailures: 10, RunSpan: fake.runSpan,
+			Failed: func(f Failure) { reported[f.Test.Name] = append(reported[f.Test.Name], f.Seed) },
+			Progress: func(r Result) {
+				assert.GreaterOrEqual(t, r.Done, last.Done)
+				assert.Equal(t, uint64(2000), r.Total)
+				last = r
+			},
+		})
+		assert.Equal(t, uint64(2000), result.Done)
+		assert.Equal(t, 12, result.Failures)
+		assert.False(t, result.Good(), "the result is %+v", result)
+		assert.False(t, result.Interrupted, "the result is %+v", result)
+		assert.Nil(t, result.GivenUp)
+		for _, test := range two {
+			slices.Sort(reported[test.Name])
+			assert.Equal(t, []uint64{7, 8, 20, 333, 700, 1000}, reported[test.Name], test.Name)
+			for seed := range uint64(1000) {
+				bad := slices.Contains(reported[test.Name], seed+1)
+				n := fake.passed[test.Name][seed+1]
+				assert.False(t, bad && n > 0, test.Name)
+				assert.False(t, !bad && n != 1, test.Name)
+			}
+		}
+	})
+}
+
+func TestSpansTakeAFewSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeTests{}
+		result := Run(t.Context(), Options{Tests: two, First: 500, Seeds: 3000, RunSpan: fake.runSpan})
+		assert.True(t, result.Good())
+		assert.Equal(t, uint64(6000), result.Done)
+		assert.LessOrEqual(t, fake.most, 2*spanTime)
+		seeds := slices.Sorted(maps.Keys(fake.passed["TestOne"]))
+		require.Equal(t, uint64(500), seeds[0])
+		assert.Equal(t, uint64(3499), seeds[len(seeds)-1])
+	})
+}
+
+func TestFailingTestIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeTests{named: []uint64{1, 2, 3, 4, 5}}
+		result := Run(t.Context(), Options{Tests: two[:1], Seeds: 100, Jobs: 1, MaxFailures: 3, RunSpan: fake.runSpan})
+		assert.Equal(t, 3, result.Failures)
+		assert.Equal(t, uint64(3), result.Done)
+		assert.Equal(t, []string{"TestOne"}, result.GivenUp)
+		for _, outcome := range []grade.Outcome{grade.NotImplemented, grade.NotRun} { // a stub, or a full disk
+			always := func(context.Context, Span) grade.TestResult { return grade.TestResult{Outcome: outcome} }
+			result = Run(t.Context(), Options{Tests: two, Seeds: 100, Jobs: 1, RunSpan: always})
+			assert.Equal(t, 2, result.Failures, outcome)
+			assert.Zero(t, result.Done, outcome)
+			assert.Len(t, result.GivenUp, 2, outcome)
+		}
+	})
+}
+
+func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeTests{}
+		result := Run(t.Context(), Options{Tests: two, For: time.Minute, RunSpan: fake.runSpan})
+		assert.True(t, result.Good(), "after a minute, the result is %+v", result)
+		assert.GreaterOrEqual(t, result.Took, time.Minute)
+		assert.LessOrEqual(t, result.Took, time.Minute+2*spanTime)
+		assert.GreaterOrEqual(t, result.Done, uint64(10_000))
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		result = Run(ctx, Options{Tests: two, Seeds: 100_000, RunSpan: fake.runSpan})
+		assert.False(t, result.Good(), "interrupted, the result is %+v", result)
+		assert.True(t, result.Interrupted, "interrupted, the result is %+v", result)
+		assert.Equal(t, 10*time.Second, result.Took)
+		assert.NotZero(t, result.Done)
+		assert.LessOrEqual(t, result.Failures, 0)
+	})
+}
+
+// Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a run together with other seeds.
+func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		once := map[uint64]bool{} // fails only together with others
+		runSpan := func(_ context.Context, span Span) grade.TestResult {
+			time.Sleep(time.Duration(span.Seeds) * 10 * time.Millisecond)
+			result := grade.TestResult{Outcome: grade.Passed}
+			for _, bad := range []uint64{30, 25, 70} {
+				if bad < span.First || bad >= span.First+span.Seeds || bad == 70 && once[bad] {
+					continue
+				}
+				once[bad] = true
+				result.Outcome = grade.Failed
+				result.Message += fmt.Sprintf("seed %d is bad;", bad)
+				result.TestReplays = append(result.TestReplays, fmt.Sprintf("go test -seed=%d", bad))
+			}
+			return result
+		}
+		reported := map[uint64]string{}
+		o := Options{Tests: two[:1], Seeds: 100, Jobs: 1, RunSpan: runSpan, Failed: func(f Failure) { reported[f.Seed] = f.Result.Message }}
+		result := Run(t.Context(), o)
+		all := "seed 30 is bad;seed 25 is bad;seed 70 is bad;"
+		want := map[uint64]string{25: "seed 25 is bad;", 30: "seed 30 is bad;", 70: all}
+		assert.Equal(t, want, reported)
+		assert.Equal(t, 3, result.Failures)
+		assert.Equal(t, uint64(100), result.Done)
+
+		clear(reported)
+		o.Seeds, o.For = 0, 10*time.Millisecond // ends during the first span
+		o.First = 24
+		result = Run(t.Context(), o)
+		assert.Equal(t, 2, result.Failures)
+		assert.NotEmpty(t, reported[25])
+		assert.False(t, result.Good())
+	})
+}

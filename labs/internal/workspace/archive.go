@@ -1,0 +1,145 @@
+// The files of the reference: a clone uses the files that git tracks, a workspace uses its archive.
+
+package workspace
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// tracked returns the files of the tree at root that git tracks, as they are on disk; or all source files if the tree is
+// not a repository or git is not installed.
+func tracked(root string) (overlay.Files, error) {
+	list := exec.Command("git", "ls-files", "-z", "--cached")
+	list.Dir = root
+	list.Env = withoutGit(os.Environ())
+	output, err := list.Output()
+	names := strings.FieldsFunc(string(output), func(r rune) bool { return r == 0 })
+	if err != nil || !slices.Contains(names, "go.mod") {
+		return overlay.Read(root)
+	}
+	for _, name := range slices.Clone(names) {
+		if module := path.Dir(name); path.Base(name) == "go.mod" && module != "." {
+			names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, module+"/") })
+		}
+	}
+	return overlay.ReadFiles(root, names)
+}
+
+// pack makes an archive. Files are sorted and have no times or owners, so that equal files give equal archives.
+func pack(files overlay.Files) ([]byte, error) {
+	var out bytes.Buffer
+	zip, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
+	if err != nil {
+		return nil, err
+	}
+	archive := tar.NewWriter(zip)
+	for _, name := range files.Paths() {
+		header := &tar.Header{
+			Typeflag: tar.TypeReg, Format: tar.FormatPAX, Name: name, Size: int64(len(files[name])), Mode: 0o644,
+		}
+		if err := archive.WriteHeader(header); err != nil {
+			return nil, fmt.Errorf("pack the reference: %s: %w", name, err)
+		}
+		if _, err := archive.Write(files[name]); err != nil {
+			return nil, fmt.Errorf("pack the reference: %s: %w", name, err)
+		}
+	}
+	if err := errors.Join(archive.Close(), zip.Close()); err != nil {
+		return nil, fmt.Errorf("pack the reference: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+// unpack reads an archive made by pack.
+func unpack(file string) (overlay.Files, error) {
+	damaged := func(err error) error {
+		return fmt.Errorf("read the reference: %s is damaged (%w): restore it with git checkout %s",
+			file, err, referenceFile)
+	}
+	packed, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the reference: %s is missing: restore it with git checkout %s", file, referenceFile)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the reference: %w", err)
+	}
+	zip, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil, damaged(err)
+	}
+	files := overlay.Files{}
+	archive := tar.NewReader(zip)
+	for {
+		header, err := archive.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, damaged(err)
+		}
+		if !fs.ValidPath(header.Name) {
+			return nil, damaged(fmt.Errorf("it has the path %q", header.Name))
+		}
+		content, err := io.ReadAll(archive)
+		if err != nil {
+			return nil, damaged(err)
+		}
+		files[header.Name] = append([]byte{}, content...)
+	}
+	if !files.Has("go.mod") {
+		return nil, damaged(errors.New("it has no go.mod"))
+	}
+	return files, nil
+}
+
+// isHandedOut reports whether a workspace gets the file. Mutants, variants and the tests of labs itself contain solutions, so
+// they are left out.
+func isHandedOut(name string) bool {
+	for _, dir := range []string{"labs/mutants/", "labs/variants/", ".ci/"} {
+		if strings.HasPrefix(name, dir) {
+			return false
+		}
+	}
+	if strings.HasPrefix(name, "labs/") && !strings.HasPrefix(name, "labs/tests/") {
+		return !strings.HasSuffix(name, "_test.go") && !strings.Contains(path.Dir(name)+"/", "/testdata/")
+	}
+	return true
+}
+
+// inside reports whether p is dir or below it once symbolic links are resolved. p need not exist.
+func inside(p, dir string) bool {
+	rel, err := filepath.Rel(resolved(dir), resolved(p))
+	return err == nil && (rel == "." || filepath.IsLocal(rel))
+}
+
+// resolved resolves the symbolic links of the part of a path that exists.
+func resolved(p string) string {
+	abs, err := filepath.Abs(p)
+	if err != nil {
+		return p
+	}
+	rest := ""
+	for dir := abs; ; dir = filepath.Dir(dir) {
+		if real, err := filepath.EvalSymlinks(dir); err == nil {
+			return filepath.Join(real, rest)
+		}
+		if filepath.Dir(dir) == dir {
+			return abs
+		}
+		rest = filepath.Join(filepath.Base(dir), rest)
+	}
+}

@@ -1,0 +1,173 @@
+// Create: a new workspace.
+
+package workspace
+
+import (
+	"bytes"
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"text/template"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+//go:embed template
+var templates embed.FS
+
+// Files returns the files of a workspace that begins at the stage, the record and the archive included.
+func Files(reference overlay.Files, stages []course.Stage, from string) (overlay.Files, error) {
+	rest := course.From(stages, from)
+	if len(rest) == 0 {
+		return nil, fmt.Errorf("there is no stage %q", from)
+	}
+	stubs, err := starter.Stubs(reference, rest...)
+	if err != nil {
+		return nil, err
+	}
+	files := overlay.Files{}
+	for name, content := range stubs.Over(reference) {
+		if isHandedOut(name) {
+			files[name] = content
+		}
+	}
+	if files[referenceFile], err = pack(reference); err != nil {
+		return nil, err
+	}
+	files[recordFile] = fmt.Appendf(nil, "{\n  \"format\": %d,\n  \"from\": %q\n}\n", format, from)
+	// The template of .gitignore has another name, so that git does not apply it to the clone.
+	for template, file := range map[string]string{
+		"Makefile": "Makefile", "README.md": "README.md", "gitignore": ".gitignore",
+	} {
+		if files[file], err = render("template/"+template, rest); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// render executes a template for a workspace with these stages.
+func render(name string, stages []course.Stage) ([]byte, error) {
+	t, err := template.ParseFS(templates, name)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	err = t.Execute(&out, struct {
+		First, Second course.Stage // the same if there is only one
+		Stages        []course.Stage
+	}{stages[0], stages[min(1, len(stages)-1)], stages})
+	return out.Bytes(), err
+}
+
+// Create lays out a workspace in dir that begins at the stage. It reports progress to logf, one line at a time. If it
+// fails, it leaves dir as it was.
+func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format string, args ...any)) (err error) {
+	if dir, err = filepath.Abs(dir); err != nil {
+		return fmt.Errorf("create a workspace: %w", err)
+	}
+	existed, err := t.checkTarget(dir)
+	if err != nil {
+		return fmt.Errorf("create a workspace: %w", err)
+	}
+	reference, err := t.Reference()
+	if err != nil {
+		return err
+	}
+	files, err := Files(reference, t.stages, from)
+	if err != nil {
+		return fmt.Errorf("create a workspace: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			clean(dir, existed)
+		}
+	}()
+	logf("writing %d files to %s", len(files), dir)
+	if err := files.WriteTo(dir); err != nil {
+		return fmt.Errorf("create a workspace: %w: choose a directory that you may write to", err)
+	}
+	if err := download(ctx, dir, logf); err != nil {
+		return err
+	}
+	return commit(ctx, dir, from, logf)
+}
+
+// checkTarget reports whether the directory exists. It is an error if it can't become a workspace.
+func (t *Tree) checkTarget(dir string) (existed bool, err error) {
+	if inside(dir, t.Root) {
+		return false, fmt.Errorf("%s is inside %s: choose a directory beside it, such as ../my-tinykv", dir, t.Root)
+	}
+	entries, err := os.ReadDir(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("%w: choose a directory that is empty or does not exist", err)
+	case len(entries) > 0:
+		return true, fmt.Errorf("%s is not empty (it contains %s): choose a directory that is empty or does not exist",
+			dir, entries[0].Name())
+	}
+	return true, nil
+}
+
+// clean removes what a failed Create wrote.
+func clean(dir string, existed bool) {
+	if !existed {
+		os.RemoveAll(dir)
+		return
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		os.RemoveAll(filepath.Join(dir, e.Name()))
+	}
+}
+
+// download downloads the modules that the workspace needs, unless the module cache has them.
+func download(ctx context.Context, dir string, logf func(string, ...any)) error {
+	list := func(env ...string) ([]byte, error) {
+		cmd := exec.CommandContext(ctx, "go", "list", "-deps", "-test", "-f", "{{.ImportPath}}", "./...")
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), env...)
+		var stderr bytes.Buffer
+		cmd.Stderr = &stderr
+		err := cmd.Run()
+		return stderr.Bytes(), err
+	}
+	if _, err := list("GOPROXY=off", "GOFLAGS=-mod=readonly"); err == nil {
+		logf("all modules are on this machine: the workspace needs no network")
+		return nil
+	}
+	logf("downloading modules: afterwards the workspace needs no network")
+	if message, err := list("GOFLAGS=-mod=readonly"); err != nil {
+		return fmt.Errorf("download the modules of the workspace: %w: connect to a network and try again\n%s", err,
+			strings.TrimSpace(string(message)))
+	}
+	return nil
+}
+
+// commit makes the workspace a git repository with one commit, if git is installed.
+func commit(ctx context.Context, dir, from string, logf func(string, ...any)) error {
+	if _, err := exec.LookPath("git"); err != nil {
+		logf("git is not installed: the workspace is not a repository, and git diff can't show your work")
+		return nil
+	}
+	for _, args := range [][]string{
+		{"init", "-q", "-b", "main"},
+		{"add", "-A"},
+		{"commit", "-q", "-m", "The starter of the TinyKV course, from stage " + from},
+	} {
+		if _, err := (repository{ctx, dir}).git(args...); err != nil {
+			return fmt.Errorf("make the workspace a git repository: git %s: %w", args[0], err)
+		}
+	}
+	return nil
+}

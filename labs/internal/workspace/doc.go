@@ -1,0 +1,29 @@
+// Package workspace lays out and reads the directory in which a learner works: the code of TinyKV with stubs in place of
+// the functions to implement, the handouts and the graded tests.
+//
+//	clone of TinyKV                     a learner's workspace
+//	  the reference      --Create-->      the starter (package starter), handouts, graded tests
+//	  labs/mutants                        Makefile, README.md for a learner
+//	                                      .labs/internal/workspace.json      the first stage that has stubs
+//	                                      .labs/reference.tar.gz    the reference
+//	                                      .git                      one commit, so that git diff shows the learner's work
+//	a later clone        --Update-->      merges the new starter into the learner's work
+//
+// Invariants:
+//
+//  1. Create writes only to a directory outside the clone that is empty or does not exist. If it fails, it removes what
+//     it wrote.
+//  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
+//  3. The solutions are in the archive only: not in the code, its tests, the mutants or the history.
+//  4. After Create, everything works without a network.
+//  5. The same tree gives the same archive, byte for byte.
+//
+// Example:
+//
+//	tree, err := workspace.Find(".")      // a workspace or the reference
+//	reference, err := tree.Reference()    // from the archive, or the files that git tracks
+//	changes, err := tree.Overlay("2ab")   // what is compiled in place of the learner's files when 2ab is tested
+//
+// The reference is what git tracks. Without git, it is all source files. Nested modules (benchmarks, the interop tests)
+// are left out.
+package workspace

@@ -1,0 +1,166 @@
+// What a workspace takes from the reference: whole files, because a file belongs to one stage.
+
+package workspace
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+// Overlay returns the files of the reference that are compiled in place of the learner's when the given stage is tested,
+// or with "" when the learner's program is built: see [starter.Complete].
+func (t *Tree) Overlay(stage string) (overlay.Files, error) {
+	if !t.Learner {
+		return overlay.Files{}, nil
+	}
+	reference, err := t.Reference()
+	if err != nil {
+		return nil, err
+	}
+	learner, err := t.stageFiles(t.stages)
+	if err != nil {
+		return nil, err
+	}
+	return starter.Complete(learner, reference, t.stages, stage), nil
+}
+
+// Own returns the stages whose code is the learner's when Overlay(stage) is laid over the workspace.
+func (t *Tree) Own(stage string) ([]course.Stage, error) {
+	changes, err := t.Overlay(stage)
+	if err != nil || !t.Learner {
+		return nil, err
+	}
+	learner, err := t.stageFiles(t.stages)
+	if err != nil {
+		return nil, err
+	}
+	reference, err := t.Reference()
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(t.stages), func(s course.Stage) bool {
+		files := s.Files()
+		given := func(file string) bool { return bytes.Equal(learner[file], reference[file]) }
+		replaced := func(file string) bool { return changes.Has(file) }
+		return slices.ContainsFunc(files, replaced) || !slices.ContainsFunc(files, func(f string) bool { return !given(f) })
+	}), nil
+}
+
+// Current returns the last stage of which some functions are implemented and some are not, or "".
+func (t *Tree) Current() (string, error) {
+	for _, s := range slices.Backward(t.stages) {
+		stubs, err := t.Unimplemented(s)
+		if err != nil {
+			return "", err
+		}
+		if len(stubs) > 0 && len(stubs) < len(s.Functions) {
+			return s.ID, nil
+		}
+	}
+	return "", nil
+}
+
+// OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its JSON file. Each call
+// replaces what the last one wrote for the same stage.
+func (t *Tree) OverlayFile(stage string) (string, error) {
+	changes, err := t.Overlay(stage)
+	if err != nil {
+		return "", err
+	}
+	mounted, err := overlay.MountIn(filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program")), t.Root, changes)
+	if err != nil {
+		return "", err
+	}
+	return mounted.JSON, nil
+}
+
+// Unimplemented returns those functions of a stage that are still stubs.
+func (t *Tree) Unimplemented(stage course.Stage) ([]course.Function, error) {
+	files, err := t.stageFiles([]course.Stage{stage})
+	if err != nil {
+		return nil, err
+	}
+	return starter.Unimplemented(files, stage), nil
+}
+
+// stageFiles reads the files of the stages.
+func (t *Tree) stageFiles(stages []course.Stage) (overlay.Files, error) {
+	var names []string
+	for _, stage := range stages {
+		names = append(names, stage.Files()...)
+	}
+	return overlay.ReadFiles(t.Root, names)
+}
+
+// Solution is the solution of some stages, not yet written to the learner's files.
+type Solution struct {
+	Changes overlay.Files // the files of the stages that still differ from the reference
+
+	tree *Tree
+	name string // of the backup
+}
+
+// Solution returns the changes that solve the stages. Write applies them.
+func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
+	if !t.Learner {
+		return nil, ErrNotAWorkspace
+	}
+	reference, err := t.Reference()
+	if err != nil {
+		return nil, err
+	}
+	learner, err := t.stageFiles(stages)
+	if err != nil {
+		return nil, err
+	}
+	solution := overlay.Files{}
+	var ids []string
+	for _, stage := range stages {
+		ids = append(ids, stage.ID)
+		for _, file := range stage.Files() {
+			solution[file] = reference[file]
+		}
+	}
+	return &Solution{Changes: solution.Changes(learner), tree: t, name: strings.Join(ids, "-")}, nil
+}
+
+// Write copies the learner's versions of the files to a new directory in .labs/backup, replaces them, and returns the
+// directory relative to the workspace.
+func (s *Solution) Write() (backup string, err error) {
+	old, err := overlay.ReadFiles(s.tree.Root, s.Changes.Paths())
+	if err != nil {
+		return "", err
+	}
+	if backup, err = s.newBackup(); err != nil {
+		return "", fmt.Errorf("back up your files: %w", err)
+	}
+	if err := old.WriteTo(filepath.Join(s.tree.Root, backup)); err != nil {
+		return "", fmt.Errorf("back up your files: %w", err)
+	}
+	if err := s.Changes.WriteTo(s.tree.Root); err != nil {
+		return backup, fmt.Errorf("write the solution: %w", err)
+	}
+	return backup, nil
+}
+
+// newBackup makes the first directory of .labs/backup/1a-1, 1a-2, ... that does not exist.
+func (s *Solution) newBackup() (string, error) {
+	if err := os.MkdirAll(filepath.Join(s.tree.Root, backupDir), 0o755); err != nil {
+		return "", err
+	}
+	for n := 1; ; n++ {
+		dir := fmt.Sprintf("%s/%s-%d", backupDir, s.name, n)
+		if err := os.Mkdir(filepath.Join(s.tree.Root, dir), 0o755); err == nil || !os.IsExist(err) {
+			return dir, err
+		}
+	}
+}

@@ -1,0 +1,102 @@
+// Tree: the workspace or clone around a directory.
+
+package workspace
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/jsonfile"
+	"tinykv/labs/internal/overlay"
+)
+
+// Paths within a workspace.
+const (
+	Dir           = ".labs"
+	recordFile    = ".labs/internal/workspace.json"
+	referenceFile = ".labs/reference.tar.gz"
+	backupDir     = ".labs/backup"
+	overlayDir    = ".labs/internal/overlay"
+)
+
+// format is the version of workspace.json and of the archive.
+const format = 2
+
+// Tree is the root directory of a learner's workspace or of the reference.
+type Tree struct {
+	Root    string
+	Learner bool   // it is a workspace
+	From    string // workspace: the first stage that has stubs
+
+	stages    []course.Stage
+	reference overlay.Files // nil until it is read
+}
+
+// record is the content of workspace.json.
+type record struct {
+	Format int    `json:"format"`
+	From   string `json:"from"`
+}
+
+// Find returns the tree that contains dir.
+func Find(dir string) (*Tree, error) { return FindFor(dir, course.Stages()) }
+
+var moduleLine = regexp.MustCompile(`(?m)^module tinykv$`)
+
+// FindFor is like Find with another table of stages.
+func FindFor(dir string, stages []course.Stage) (*Tree, error) {
+	start, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, fmt.Errorf("find the workspace: %w", err)
+	}
+	for root := start; ; root = filepath.Dir(root) {
+		mod, err := os.ReadFile(filepath.Join(root, "go.mod"))
+		if err == nil && moduleLine.Match(mod) {
+			return open(root, stages)
+		}
+		if filepath.Dir(root) == root {
+			return nil, fmt.Errorf("%s is not in a TinyKV workspace: change to the one that make start created, or to the clone",
+				start)
+		}
+	}
+}
+
+// open reads the record of the workspace at root.
+func open(root string, stages []course.Stage) (*Tree, error) {
+	var r record
+	found, err := jsonfile.Read(filepath.Join(root, recordFile), &r)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read the workspace: %s is damaged (%w): restore it with git checkout %s",
+			recordFile, err, recordFile)
+	case !found:
+		return &Tree{Root: root, stages: stages}, nil
+	case r.Format != format:
+		return nil, fmt.Errorf("read the workspace: %s has format %d, but this version of labs reads format %d: "+
+			"use the labs of the workspace", recordFile, r.Format, format)
+	case len(course.From(stages, r.From)) == 0:
+		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have", recordFile, r.From)
+	}
+	return &Tree{Root: root, Learner: true, From: r.From, stages: stages}, nil
+}
+
+// Reference returns the files of the reference. Callers must not change them.
+func (t *Tree) Reference() (overlay.Files, error) {
+	if t.reference != nil {
+		return t.reference, nil
+	}
+	var err error
+	if t.Learner {
+		t.reference, err = unpack(filepath.Join(t.Root, referenceFile))
+	} else {
+		t.reference, err = tracked(t.Root)
+	}
+	return t.reference, err
+}
+
+// ErrNotAWorkspace is returned by operations that need a learner's workspace.
+var ErrNotAWorkspace = errors.New("this is the reference, not a workspace: create one with make start DIR=../my-tinykv")

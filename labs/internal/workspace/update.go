@@ -1,0 +1,120 @@
+// Update: brings what the course has changed into an existing workspace.
+//
+//	commits of the course   starter ───────────────► starter of today
+//	                           │                            │
+//	commits of the learner     └──► work ──► work ──────────┴──► merge
+
+package workspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Update merges the starter of t, the reference, into the workspace that contains dir: new stages, tests and handouts, and
+// all else that the course has changed. The learner's changes stay, also where the course has changed the same lines. It logs
+// what is new, and which files both the learner and the course have changed.
+//
+// It returns an error and leaves the workspace unchanged if there are uncommitted changes, or if git can't merge, for example
+// because the learner has removed a file that the course has changed.
+func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, args ...any)) error {
+	w, err := FindFor(dir, t.stages)
+	switch {
+	case err != nil:
+		return err
+	case t.Learner || !w.Learner:
+		return errors.New("only a workspace can be updated, and only from the reference: run make update DIR=../my-tinykv in a " +
+			"clone of TinyKV")
+	}
+	reference, err := t.Reference()
+	if err != nil {
+		return err
+	}
+	files, err := Files(reference, t.stages, w.From)
+	if err != nil {
+		return fmt.Errorf("update the workspace: %w", err)
+	}
+	repo := repository{ctx, w.Root}
+	if changed, err := repo.git("status", "--porcelain", "--untracked-files=no"); err != nil {
+		return fmt.Errorf("update the workspace: it needs git, which merges your work with the new version: %w", err)
+	} else if changed != "" {
+		return errors.New("the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
+			"nothing can get lost")
+	}
+	old, err := repo.git("log", "-1", "--topo-order", "--no-merges", "--author="+courseEmail, "--format=%H")
+	if err != nil || old == "" {
+		return errors.New("the history of the workspace lacks the commit with which it began, so your changes can't be told from " +
+			"the course's: create a new workspace, and copy your files into it")
+	}
+	starter, err := repo.commitFiles(files, old)
+	if err != nil {
+		return fmt.Errorf("update the workspace: %w", err)
+	}
+	return repo.merge(old, starter, logf)
+}
+
+// commitFiles commits the files on top of parent, and returns the new commit. No branch changes.
+func (r repository) commitFiles(files overlay.Files, parent string) (string, error) {
+	dir, err := os.MkdirTemp("", "labs-update-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir)
+	tree := filepath.Join(dir, "tree")
+	if err := files.WriteTo(tree); err != nil {
+		return "", err
+	}
+	env := []string{"GIT_WORK_TREE=" + tree, "GIT_INDEX_FILE=" + filepath.Join(dir, "index"),
+		"GIT_DIR=" + filepath.Join(r.root, ".git")}
+	if _, err := r.gitWith(env, "add", "-A", tree); err != nil {
+		return "", err
+	}
+	hash, err := r.gitWith(env, "write-tree")
+	if err != nil {
+		return "", err
+	}
+	return r.gitWith(env, "commit-tree", hash, "-p", parent, "-m", "The starter of the TinyKV course, updated")
+}
+
+// merge merges the new starter. old is the previous starter.
+func (r repository) merge(old, starter string, logf func(string, ...any)) error {
+	theirs, err := r.changed(old, starter)
+	if err != nil {
+		return err
+	}
+	if len(theirs) == 0 {
+		logf("The workspace is up to date.")
+		return nil
+	}
+	ours, err := r.changed(old, "HEAD")
+	if err != nil {
+		return err
+	}
+	if _, err := r.git("merge", "--no-edit", "--strategy-option=ours", starter); err != nil {
+		_, _ = r.git("merge", "--abort") // an error means that the merge has not begun
+		return fmt.Errorf("git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
+			"removed: %w", err)
+	}
+	logf("%d files are new or changed.", len(theirs))
+	both := slices.DeleteFunc(theirs, func(file string) bool { return !slices.Contains(ours, file) })
+	if len(both) > 0 {
+		logf("You have changed these, too. Where both changed the same lines, yours were kept:")
+	}
+	for _, file := range both {
+		logf("  git diff %.10s -- %s", starter, file)
+	}
+	return nil
+}
+
+// changed returns the files that differ between two commits.
+func (r repository) changed(from, to string) ([]string, error) {
+	names, err := r.git("diff", "--name-only", "--no-renames", from, to)
+	return strings.Fields(names), err
+}

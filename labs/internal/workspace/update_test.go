@@ -1,0 +1,119 @@
+package workspace
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+const (
+	updatedTest = "labs/tests/1a/a_test.go"
+	givenFile   = "kv/both/both.go"
+)
+
+// newerClone changes the course: a test, a given file, the contract of 1b's function and its solution, a new stage 2b.
+func newerClone(t *testing.T, old *Tree) *Tree {
+	t.Helper()
+	err := overlay.Files{
+		updatedTest:               []byte("package stage1a_test\n\nimport _ \"tinykv/kv/a\"\n\n// A new test.\n"),
+		givenFile:                 append([]byte("// A new comment.\n\n"), cloneFiles[givenFile]...),
+		"kv/d/d.go":               []byte("package d\n\n// D is of 2b.\nfunc D() string { return \"2b solved\" }\n"),
+		"labs/tests/2b/d_test.go": []byte("package stage2b_test\n\nimport _ \"tinykv/kv/d\"\n"),
+		"kv/b/b.go": []byte("package b\n\n// T is a type.\ntype T struct{}\n\n" +
+			"// B is of 1b, with a better contract.\nfunc (t *T) B() string { return \"1b solved in another way\" }\n"),
+	}.WriteTo(old.Root)
+	require.NoError(t, err)
+	stages := append(slices.Clone(table), course.Stage{
+		ID: "2b", Project: 2, Title: "Fourth", TestDir: "labs/tests/2b",
+		Functions: []course.Function{{File: "kv/d/d.go", Name: "D"}},
+	})
+	tree, err := FindFor(old.Root, stages)
+	require.NoError(t, err)
+	return tree
+}
+
+// write writes a learner's file and commits it.
+func write(t *testing.T, w *Tree, name, content string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, name), []byte(content), 0o644))
+	git(t, w.Root, "add", "-A")
+	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "my work")
+}
+
+func update(t *testing.T, clone, w *Tree) (said string) {
+	t.Helper()
+	require.NoError(t, clone.Update(t.Context(), w.Root, logTo(&said)))
+	return said
+}
+
+func TestUpdateBringsNewStagesAndKeepsTheLearnersFunctions(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	mine := "package b\n\n// T is a type.\ntype T struct{}\n\n// B is of 1b.\nfunc (t *T) B() string {\n\treturn \"mine\"\n}\n"
+	write(t, w, "kv/b/b.go", mine)
+
+	newer := newerClone(t, clone)
+	said := update(t, newer, w)
+	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
+	assert.Contains(t, string(read(t, w, "kv/d/d.go")), course.PanicText("2b", "D"), "the new stage has a stub")
+	function := string(read(t, w, "kv/b/b.go"))
+	assert.Contains(t, function, `return "mine"`)
+	assert.NotContains(t, function, "panic")
+	assert.NotContains(t, function, "solved")
+	assert.NotContains(t, function, "<<<<", "git's marks of a conflict")
+	assert.Contains(t, said, "-- kv/b/b.go")
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+	reference, err := find(t, w.Root).Reference()
+	require.NoError(t, err)
+	assert.True(t, reference.Has("kv/d/d.go"), "the packed reference is the new one")
+
+	assert.Contains(t, update(t, newer, w), "up to date")
+}
+
+func TestUpdateKeepsGivenFilesThatTheLearnerChanged(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	mine := "// My comment.\n\n" + string(cloneFiles[givenFile])
+	write(t, w, givenFile, mine)
+	said := update(t, newerClone(t, clone), w)
+	assert.Equal(t, mine, string(read(t, w, givenFile)), "both have changed the same lines")
+	assert.Contains(t, said, "-- "+givenFile)
+	assert.Contains(t, string(read(t, w, updatedTest)), "A new test.")
+}
+
+func TestUpdateThatCannotMergeChangesNothing(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	changed := filepath.Join(w.Root, givenFile)
+	require.NoError(t, os.WriteFile(changed, []byte("package both\n"), 0o644))
+	newer := newerClone(t, clone)
+	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf), "git commit", "work that is not committed")
+
+	require.NoError(t, os.Remove(changed))
+	git(t, w.Root, "add", "-A")
+	git(t, w.Root, "-c", "user.name=me", "-c", "user.email=me@example.com", "commit", "-q", "-m", "removed")
+	before := git(t, w.Root, "rev-parse", "HEAD")
+	assert.ErrorContains(t, newer.Update(t.Context(), w.Root, t.Logf), "nothing was changed")
+	assert.Equal(t, before, git(t, w.Root, "rev-parse", "HEAD"))
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+}
+
+func TestUpdateNeedsAWorkspaceWithItsHistory(t *testing.T) {
+	clone := clone(t)
+	w := made(t, clone, "1a")
+	assert.ErrorContains(t, clone.Update(t.Context(), clone.Root, t.Logf), "make update DIR=")
+	assert.ErrorContains(t, w.Update(t.Context(), w.Root, t.Logf), "make update DIR=")
+
+	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, ".git")))
+	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "needs git")
+	git(t, w.Root, "init", "-q")
+	write(t, w, "mine.txt", "x")
+	assert.ErrorContains(t, clone.Update(t.Context(), w.Root, t.Logf), "create a new workspace")
+}

@@ -1,0 +1,370 @@
+package workspace
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// table is a course of three stages.
+var table = []course.Stage{
+	{ID: "1a", Project: 1, Title: "First", TestDir: "labs/tests/1a", Functions: []course.Function{{File: "kv/a/a.go", Name: "A"}}},
+	{ID: "1b", Project: 1, Title: "Second", TestDir: "labs/tests/1b",
+		Functions: []course.Function{{File: "kv/b/b.go", Name: "T.B"}}},
+	{ID: "2a", Project: 2, Title: "Third", TestDir: "labs/tests/2a",
+		Functions: []course.Function{{File: "kv/b/c.go", Name: "C"}}},
+}
+
+// cloneFiles is a tree with the functions of the table. Their bodies contain the word solved.
+var cloneFiles = overlay.Files{
+	"go.mod":                  []byte("module tinykv\n\ngo 1.26\n"),
+	"Makefile":                []byte("# of the clone\n"),
+	"README.md":               []byte("# of the clone\n"),
+	".ci/run":                 []byte("#!/bin/sh\n"),
+	"labs/main.go":            []byte("package main\n\nfunc main() {}\n"),
+	"labs/main_test.go":       []byte("package main\n"),
+	"labs/x/testdata/a.go":    []byte("package x\n"),
+	"labs/mutants/1a.toml":    []byte("secret"),
+	"labs/tests/1a/a_test.go": []byte("package stage1a_test\n\nimport _ \"tinykv/kv/a\"\n"),
+	"labs/tests/1b/b_test.go": []byte("package stage1b_test\n\nimport _ \"tinykv/kv/both\"\n"),
+	"labs/tests/2a/c_test.go": []byte("package stage2a_test\n\nimport _ \"tinykv/kv/both\"\n"),
+	"kv/both/both.go":         []byte("package both\n\nimport (\n\t_ \"tinykv/kv/a\"\n\t_ \"tinykv/kv/b\"\n)\n"),
+	"kv/tests/bench/go.mod":   []byte("module tinykv/kv/tests/bench\n"),
+	"kv/tests/bench/b.go":     []byte("package bench\n"),
+	"kv/a/a.go":               []byte("package a\n\n// A is of 1a.\nfunc A() string { return \"1a solved\" }\n"),
+	"kv/b/b.go": []byte("package b\n\n// T is a type.\ntype T struct{}\n\n" +
+		"// B is of 1b.\nfunc (t *T) B() string { return help() }\n\nfunc help() string { return \"1b solved\" }\n"),
+	"kv/b/c.go": []byte("package b\n\n// C is of 2a.\nfunc C() string { return \"2a solved\" }\n"),
+}
+
+// clone writes the tree.
+func clone(t *testing.T) *Tree {
+	t.Helper()
+	root := filepath.Join(t.TempDir(), "clone")
+	require.NoError(t, cloneFiles.WriteTo(root))
+	return find(t, root)
+}
+
+func find(t *testing.T, dir string) *Tree {
+	t.Helper()
+	tree, err := FindFor(dir, table)
+	require.NoError(t, err)
+	return tree
+}
+
+// made lays out a workspace beside the clone.
+func made(t *testing.T, clone *Tree, from string) *Tree {
+	t.Helper()
+	dir := filepath.Join(filepath.Dir(clone.Root), "workspace-"+from)
+	require.NoError(t, clone.Create(t.Context(), dir, from, t.Logf))
+	return find(t, dir)
+}
+
+func git(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("git", args...)
+	cmd.Dir = dir
+	cmd.Env = withoutGit(os.Environ())
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return strings.TrimSpace(string(out))
+}
+
+func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
+	// The person's own configuration must not matter: no name, signing on, hooks that refuse.
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // their defaults depend on HOME, and a cold cache would only cost time
+		value, err := exec.Command("go", "env", name).Output()
+		require.NoError(t, err)
+		t.Setenv(name, strings.TrimSpace(string(value)))
+	}
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Setenv("XDG_CONFIG_HOME", home)
+	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
+	config := "[commit]\n\tgpgsign = true\n[core]\n\thooksPath = " + home + "\n[init]\n\tdefaultBranch = odd\n"
+	for name, text := range map[string]string{".gitconfig": config, "pre-commit": "#!/bin/sh\nexit 1\n"} {
+		require.NoError(t, os.WriteFile(filepath.Join(home, name), []byte(text), 0o755))
+	}
+	clone := clone(t)
+	w := made(t, clone, "1a")
+
+	assert.True(t, w.Learner, "the workspace is %+v", w)
+	assert.Equal(t, "1a", w.From)
+	assert.Equal(t, "1", git(t, w.Root, "rev-list", "--count", "--all"))
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain"))
+	tracked := strings.Fields(git(t, w.Root, "ls-files"))
+	for _, want := range []string{
+		recordFile, referenceFile, "Makefile", "labs/main.go", "labs/tests/1a/a_test.go", "kv/a/a.go",
+	} {
+		assert.Contains(t, tracked, want)
+	}
+	for _, unwanted := range []string{
+		"labs/mutants/1a.toml", ".ci/run", "labs/main_test.go", "labs/x/testdata/a.go", "kv/tests/bench/b.go",
+	} {
+		assert.NotContains(t, tracked, unwanted)
+	}
+	solved := git(t, w.Root, "log", "-p", "--all", "--", "*.go")
+	assert.NotContains(t, solved, "solved", "a solution stands in the history")
+	reference, err := w.Reference()
+	require.NoError(t, err)
+	original, err := clone.Reference()
+	require.NoError(t, err, "the packed reference differs in %v", reference.Changes(original).Paths())
+	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v", reference.Changes(original).Paths())
+	output, err := goVet(w.Root)
+	assert.NoError(t, err, "%s", output)
+	everything, err := overlay.Read(w.Root)
+	require.NoError(t, err)
+	for name, content := range everything {
+		assert.False(t, bytes.Contains(content, []byte(filepath.Dir(clone.Root))),
+			"%s names the machine's directories", name)
+	}
+}
+
+func goVet(dir string) (string, error) {
+	cmd := exec.Command("go", "vet", "./kv/...", "./labs/...")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOPROXY=off")
+	output, err := cmd.CombinedOutput()
+	return string(output), err
+}
+
+// logTo returns a function that appends lines to text.
+func logTo(text *string) func(format string, args ...any) {
+	return func(format string, args ...any) { *text += fmt.Sprintf(format+"\n", args...) }
+}
+
+func TestCreateWithoutGit(t *testing.T) {
+	goCommand, err := exec.LookPath("go")
+	require.NoError(t, err)
+	path := t.TempDir()
+	require.NoError(t, os.Symlink(goCommand, filepath.Join(path, "go")))
+	clone := clone(t)
+	t.Setenv("PATH", path)
+	output := ""
+	dir := filepath.Join(filepath.Dir(clone.Root), "workspace")
+	require.NoError(t, clone.Create(t.Context(), dir, "1a", logTo(&output)))
+	_, err = os.Stat(filepath.Join(dir, ".git"))
+	assert.Error(t, err)
+	assert.Contains(t, output, "git is not installed")
+	assert.True(t, find(t, dir).Learner, "it is no workspace")
+}
+
+func TestEqualFilesGiveEqualArchives(t *testing.T) {
+	files := overlay.Files{"go.mod": []byte("module tinykv\n"), "b": {}, "a/long/" + strings.Repeat("x", 150): []byte("y")}
+	one, err := pack(files)
+	require.NoError(t, err)
+	two, err := pack(files.Over(nil))
+	require.NoError(t, err)
+	assert.Equal(t, two, one)
+}
+
+func TestCreateRejectsBadDirectories(t *testing.T) {
+	clone := clone(t)
+	beside := filepath.Dir(clone.Root)
+	full := filepath.Join(beside, "full")
+	link := filepath.Join(beside, "link")
+	require.NoError(t, os.Mkdir(full, 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(full, "thesis.txt"), []byte("x"), 0o644))
+	require.NoError(t, os.Symlink(clone.Root, link))
+	for name, c := range map[string]struct{ dir, from, want string }{
+		"not empty":            {full, "1a", "it contains thesis.txt"},
+		"the clone itself":     {clone.Root, "1a", "is inside"},
+		"in the clone":         {filepath.Join(clone.Root, "kv/w"), "1a", "is inside"},
+		"in the clone by link": {filepath.Join(link, "w"), "1a", "is inside"},
+		"a file":               {filepath.Join(full, "thesis.txt"), "1a", "not a directory"},
+		"below a file":         {filepath.Join(full, "thesis.txt/w"), "1a", "not a directory"},
+		"an unknown stage":     {filepath.Join(beside, "new"), "9z", "no stage"},
+	} {
+		err := clone.Create(t.Context(), c.dir, c.from, t.Logf)
+		assert.ErrorContains(t, err, c.want, name)
+		assert.NotContains(t, err.Error(), "\n", name)
+	}
+	entries, err := os.ReadDir(beside)
+	require.NoError(t, err)
+	assert.Len(t, entries, 3)
+	tree, _ := overlay.Read(clone.Root)
+	assert.False(t, tree.Has("kv/w/go.mod"), "the clone was written to")
+	assert.Empty(t, tree.Under("w"))
+}
+
+func TestInterruptedCreateRemovesItsFiles(t *testing.T) {
+	clone := clone(t)
+	empty := filepath.Join(filepath.Dir(clone.Root), "empty")
+	require.NoError(t, os.Mkdir(empty, 0o755))
+	for _, dir := range []string{filepath.Join(filepath.Dir(clone.Root), "new"), empty} {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		tell := func(string, ...any) { cancel() } // the user presses ^C at the first line of progress
+		require.Error(t, clone.Create(ctx, dir, "1a", tell), "an interrupted Create succeeded")
+		entries, _ := os.ReadDir(dir)
+		assert.Empty(t, entries)
+	}
+	_, err := os.Stat(empty)
+	assert.NoError(t, err, "the directory that was there is gone")
+}
+
+func TestClonedWorkspaceIsAWorkspace(t *testing.T) {
+	w := made(t, clone(t), "1a")
+	copied := filepath.Join(t.TempDir(), "copy")
+	git(t, filepath.Dir(copied), "clone", "-q", w.Root, copied)
+	require.NoError(t, os.RemoveAll(w.Root))
+	tree := find(t, filepath.Join(copied, "kv"))
+	require.True(t, tree.Learner, "found %+v", tree)
+	require.Equal(t, copied, tree.Root)
+	reference, err := tree.Reference()
+	require.NoError(t, err)
+	assert.True(t, reference.Has("labs/mutants/1a.toml"), "the reference did not come along")
+}
+
+func TestSolutionReplacesTheFilesOfItsStages(t *testing.T) {
+	w := made(t, clone(t), "1a")
+	mine := []byte("package b\n\n// mine\n")
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
+
+	solution, err := w.Solution(table[:2]...)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"kv/a/a.go", "kv/b/b.go"}, solution.Changes.Paths())
+	assert.Equal(t, mine, read(t, w, "kv/b/b.go"), "nothing changes before Write")
+	backup, err := solution.Write()
+	require.NoError(t, err)
+	assert.Equal(t, ".labs/backup/1a-1b-1", backup)
+	assert.Equal(t, mine, read(t, w, backup+"/kv/b/b.go"))
+	assert.Contains(t, string(read(t, w, "kv/b/b.go")), "1b solved")
+	assert.NotContains(t, string(read(t, w, "kv/b/c.go")), "2a solved")
+
+	again, err := w.Solution(table[:2]...)
+	require.NoError(t, err)
+	assert.Empty(t, again.Changes)
+	_, err = clone(t).Solution(table[1])
+	assert.ErrorIs(t, err, ErrNotAWorkspace)
+}
+
+func read(t *testing.T, w *Tree, name string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(w.Root, name))
+	require.NoError(t, err)
+	return content
+}
+
+func TestOverlayTakesLaterStagesFromTheReference(t *testing.T) {
+	w := made(t, clone(t), "1a")
+	// 1b is the learner's; the file of 2a does not even compile.
+	mine := []byte("package b\n\ntype T struct{}\n\nfunc (t *T) B() string { return C() }\n")
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/b.go"), mine, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/b/c.go"), []byte("package b\n\nfunc C() {"), 0o644))
+
+	json, err := w.OverlayFile("1b")
+	require.NoError(t, err)
+	cmd := exec.Command("go", "vet", "-overlay="+json, "./kv/b", "./labs/tests/1b")
+	cmd.Dir = w.Root
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, string(output))
+	assert.Empty(t, git(t, w.Root, "status", "--porcelain", ".labs"), "git ignores the overlay")
+
+	changes, err := w.Overlay("2a")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"kv/a/a.go"}, changes.Paths(), "1a is not implemented")
+	changes, err = clone(t).Overlay("1b")
+	require.NoError(t, err)
+	assert.Empty(t, changes)
+}
+
+func TestWorkspaceFromALaterStage(t *testing.T) {
+	w := made(t, clone(t), "2a")
+	assert.Contains(t, string(read(t, w, "kv/b/b.go")), "1b solved")
+	stubs, err := w.Unimplemented(table[2])
+	require.NoError(t, err)
+	assert.Equal(t, table[2].Functions, stubs)
+	stubs, err = w.Unimplemented(table[1])
+	require.NoError(t, err)
+	assert.Empty(t, stubs)
+}
+
+func TestErrorsAboutDamagedFilesNameTheRemedy(t *testing.T) {
+	for name, c := range map[string]struct{ file, content, want string }{
+		"record cut off":    {recordFile, "{\"format\": 2", "git checkout"},
+		"record of a newer": {recordFile, "{\"format\": 99}", "format 99"},
+		"unknown stage":     {recordFile, "{\"format\": 2, \"from\": \"9z\"}", "9z"},
+		"archive cut off":   {referenceFile, "\x1f\x8b\x08\x00", "git checkout"},
+		"archive is text":   {referenceFile, "hello", "git checkout"},
+		"archive gone":      {referenceFile, "", "git checkout"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			root := t.TempDir()
+			files := overlay.Files{
+				"go.mod":      []byte("module tinykv\n"),
+				recordFile:    []byte("{\"format\": 2, \"from\": \"1a\"}"),
+				referenceFile: {},
+			}
+			if files[c.file] = []byte(c.content); c.content == "" {
+				delete(files, c.file)
+			}
+			require.NoError(t, files.WriteTo(root))
+			tree, err := FindFor(root, table)
+			if err == nil {
+				_, err = tree.Reference()
+			}
+			assert.ErrorContains(t, err, c.want)
+			assert.NotContains(t, err.Error(), "\n")
+		})
+	}
+}
+
+func TestFindOutsideOfAWorkspace(t *testing.T) {
+	_, err := Find(t.TempDir())
+	assert.Error(t, err)
+}
+
+func TestReferenceIsWhatGitTracks(t *testing.T) {
+	clone := clone(t)
+	git(t, clone.Root, "init", "-q")
+	git(t, clone.Root, "add", "go.mod", "Makefile", "kv/tests/bench", "README.md")
+	require.NoError(t, os.Remove(filepath.Join(clone.Root, "README.md"))) // deleted, but not committed yet
+	reference, err := clone.Reference()
+	require.NoError(t, err)
+	assert.Equal(t, []string{"Makefile", "go.mod"}, reference.Paths())
+}
+
+func TestOwnAndCurrentStages(t *testing.T) {
+	w := made(t, clone(t), "1a")
+	own := func(stage string) (ids []string) {
+		stages, err := w.Own(stage)
+		require.NoError(t, err)
+		for _, s := range stages {
+			ids = append(ids, s.ID)
+		}
+		return ids
+	}
+	current := func() string {
+		id, err := w.Current()
+		require.NoError(t, err)
+		return id
+	}
+	assert.Empty(t, own(""), "nothing is implemented")
+	assert.Empty(t, current(), "no stage is begun")
+
+	mine := []byte("package a\n\nfunc A() string { return \"mine\" }\n")
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/a.go"), mine, 0o644))
+	assert.Equal(t, []string{"1a"}, own(""))
+	assert.Equal(t, []string{"1a", "1b"}, own("1b"), "the tested stage is the learner's, stubs included")
+	assert.Empty(t, current(), "1a is implemented in full")
+
+	w.stages = slices.Clone(table)
+	w.stages[0].Functions = append([]course.Function{{File: "kv/b/b.go", Name: "T.B"}}, table[0].Functions...)
+	w.stages[0].Functions[0].File = "kv/a/b.go"
+	stub := []byte("package a\n\nfunc B() { panic(\"1a: T.B is not implemented\") }\n")
+	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/b.go"), stub, 0o644))
+	assert.Equal(t, "1a", current(), "one of its functions is a stub")
+}
