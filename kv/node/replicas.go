@@ -158,7 +158,7 @@ func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 			last = views[next].Region.ID
 		}
 		for i, v := range views {
-			if !v.Silent && i != next {
+			if !v.Leaderless && i != next {
 				continue
 			}
 			info, known, err := s.membership.scheduler.RegionByID(ctx, v.Region.ID)

@@ -177,7 +177,7 @@ func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) er
 }
 
 // ReportRegion passes on the newest state of a region that the scheduler knows. If this store's peer was removed from the region, the
-// store destroys it. The views of such peers are Silent.
+// store destroys it. The views of such peers are Leaderless.
 func (s *RaftStore) ReportRegion(r region.Region) { s.report(store.CurrentRegion{Region: r}) }
 
 // ReportUnknownRegion reports that the scheduler doesn't know a region. holders are the regions that have its keys now, in key

@@ -98,7 +98,7 @@ func (c *Cluster) report() {
 			if v.Leads() && !v.Removed {
 				c.reportLeader(v)
 			}
-			if v.Peer.ID != 0 && !v.Removed && (v.Silent || (turn+r.id)%8 == 0) {
+			if v.Peer.ID != 0 && !v.Removed && (v.Leaderless || (turn+r.id)%8 == 0) {
 				p.receive(c.scheduler.lookUp(v.Region))
 			}
 		}

@@ -12,7 +12,7 @@ var stage5e = Stage{
 		{"kv/raftstore/store/hibernate.go", "Store.hibernateFollower"},
 		{"kv/raftstore/store/hibernate.go", "Store.wake"},
 		{"kv/raftstore/store/hibernate.go", "Store.heardFrom"},
-		{"kv/raftstore/store/hibernate.go", "Store.tickNeighbours"},
+		{"kv/raftstore/store/hibernate.go", "Store.tickRemotes"},
 	},
 	Slow: map[string]string{
 		"Replica.CanHibernate":    `return false`,
@@ -23,7 +23,7 @@ var stage5e = Stage{
 		"Store.hibernateFollower": `// The follower stays awake.`,
 		"Store.wake":              `p.Touch()`,
 		"Store.heardFrom":         `// Each follower watches its own leader.`,
-		"Store.tickNeighbours":    `// Each leader sends its own heartbeats.`,
+		"Store.tickRemotes":       `// Each leader sends its own heartbeats.`,
 	},
 	Tests: []Test{
 		{Name: "TestHibernationCanBeTurnedOff", Points: 2},

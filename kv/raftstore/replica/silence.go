@@ -1,7 +1,7 @@
 // Peers without a leader. A peer that was removed from its region does not always learn it: it was offline, or the snapshot that it
 // installs is older than its removal. Its only sign is that it has no leader.
 //
-//	no leader for silentElections election timeouts ──► View.Silent
+//	no leader for leaderlessElections election timeouts ──► View.Leaderless
 //	    ──► the driver asks the scheduler for the region, and reports it (event CurrentRegion of package store)
 //	    ──► RemovedFrom: the store destroys the peer
 //
@@ -17,9 +17,9 @@ import (
 	"tinykv/raft"
 )
 
-// silentElections is the number of election timeouts without a leader after which a peer doubts that it is still a member. A region
+// leaderlessElections is the number of election timeouts without a leader after which a peer doubts that it is still a member. A region
 // that has a quorum elects a leader much earlier.
-const silentElections = 10
+const leaderlessElections = 10
 
 // silence is what a peer knows about its leader.
 type silence struct {
@@ -52,9 +52,9 @@ func (r *Replica) heard(m *Message) {
 	}
 }
 
-// silent reports whether this peer has been without a leader for a long time.
-func (r *Replica) silent() bool {
-	return r.removed == nil && r.silence.ticks > silentElections*r.cfg.Raft.ElectionTicks
+// leaderless reports whether this peer has been without a leader for a long time.
+func (r *Replica) leaderless() bool {
+	return r.removed == nil && r.silence.ticks > leaderlessElections*r.cfg.Raft.ElectionTicks
 }
 
 // MayLag reports whether this peer may lack entries that others have applied: it misses its leader, or has not applied its whole log.
@@ -75,7 +75,7 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 //
 // The region may still exist with other keys. Then this peer lags far behind, and destroying it costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
-	if !r.silent() || !r.Initialized() {
+	if !r.leaderless() || !r.Initialized() {
 		return false
 	}
 	next := r.region.Range.Start

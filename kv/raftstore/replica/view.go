@@ -41,7 +41,7 @@ func (r *Replica) view() View {
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
 		Down: r.followers.down, Pending: r.followers.pending,
-		Silent: r.silent(), Learners: r.conf.Learners, Joint: r.joint(),
+		Leaderless: r.leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
 	}
 }
 
@@ -68,5 +68,5 @@ func sameView(a, b *View) bool {
 	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term &&
 		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
-		a.Silent == b.Silent && slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)
+		a.Leaderless == b.Leaderless && slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)
 }

@@ -100,9 +100,9 @@ type View struct {
 
 	// Installing : a snapshot is replacing the data. The peer serves nothing.
 	Installing bool
-	// Silent : the peer has been without a leader for a long time. It may have been removed: ask the scheduler, and report the
+	// Leaderless: the peer has been without a leader for a long time. It may have been removed: ask the scheduler, and report the
 	// region's newest state (event CurrentRegion of package store).
-	Silent bool
+	Leaderless bool
 	// Removed : the peer was removed from the region. This is its last view.
 	Removed bool
 }

@@ -48,10 +48,10 @@ const (
 	kindPairs  kind = 2
 	kindEnd    kind = 3
 
-	frameBytes = 1 + 1 + 4 + 4
-	numberAt   = 2
-	lengthAt   = 6
-	endBytes   = 8 + 8 + 8
+	prefixBytes = 1 + 1 + 4 + 4
+	numberAt    = 2
+	lengthAt    = 6
+	endBytes    = 8 + 8 + 8
 )
 
 type kind uint8
@@ -94,7 +94,7 @@ func beginChunk(b []byte, k kind, number uint32) []byte {
 
 // finishChunk sets the length of a chunk and appends its checksum.
 func finishChunk(b []byte) []byte {
-	binary.LittleEndian.PutUint32(b[lengthAt:], uint32(len(b)-frameBytes))
+	binary.LittleEndian.PutUint32(b[lengthAt:], uint32(len(b)-prefixBytes))
 	return appendChecksum(b)
 }
 
@@ -104,40 +104,40 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	if len(c) > MaxChunkBytes {
 		return 0, 0, nil, fmt.Errorf("%w: a chunk of %d bytes, the limit is %d", ErrTooLarge, len(c), MaxChunkBytes)
 	}
-	if len(c) < frameBytes+sumBytes {
+	if len(c) < prefixBytes+sumBytes {
 		return 0, 0, nil, fmt.Errorf("%w: a chunk of %d bytes", ErrCorrupt, len(c))
 	}
-	framed, err := verifyChecksum(c)
+	checked, err := verifyChecksum(c)
 	if err != nil {
 		return 0, 0, nil, err
 	}
 	if c[0] > streamVersion {
 		return 0, 0, nil, fmt.Errorf("%w: %d, the newest known is %d", ErrVersion, c[0], streamVersion)
 	}
-	body = framed[frameBytes:]
+	body = checked[prefixBytes:]
 	if c[0] != streamVersion || c.length() != len(body) {
 		return 0, 0, nil, fmt.Errorf("%w: version %d, %d bytes, says %d", ErrCorrupt, c[0], len(body), c.length())
 	}
 	return kind(c[1]), binary.LittleEndian.Uint32(c[numberAt:]), body, nil
 }
 
-// length returns the length of the body according to the chunk's frame.
+// length returns the length of the body according to the chunk's prefix.
 func (c Chunk) length() int { return int(binary.LittleEndian.Uint32(c[lengthAt:])) }
 
 // readChunk reads the next chunk of a snapshot file without checking it. Errors: io.EOF after the last one, ErrCorrupt,
 // those of r.
 func readChunk(r io.Reader) (Chunk, error) {
-	var header [frameBytes]byte
+	var header [prefixBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return nil, asCorrupt(err)
 	}
 	length := Chunk(header[:]).length()
-	if length > MaxChunkBytes-frameBytes-sumBytes {
+	if length > MaxChunkBytes-prefixBytes-sumBytes {
 		return nil, fmt.Errorf("%w: a chunk of %d bytes", ErrCorrupt, length)
 	}
-	c := make(Chunk, frameBytes+length+sumBytes)
+	c := make(Chunk, prefixBytes+length+sumBytes)
 	copy(c, header[:])
-	if _, err := io.ReadFull(r, c[frameBytes:]); err == io.EOF {
+	if _, err := io.ReadFull(r, c[prefixBytes:]); err == io.EOF {
 		return nil, asCorrupt(io.ErrUnexpectedEOF)
 	} else if err != nil {
 		return nil, asCorrupt(err)

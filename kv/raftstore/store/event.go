@@ -142,11 +142,11 @@ type MergeRegion struct {
 type Used struct{ RegionID uint64 }
 
 // CurrentRegion is the newest state of a region that the scheduler knows. If it proves that this store's peer was removed, the store
-// destroys the peer. The driver reports it for regions whose View is Silent, and for each other region now and then: a peer that
+// destroys the peer. The driver reports it for regions whose View is Leaderless, and for each other region now and then: a peer that
 // hibernates doesn't notice the silence.
 type CurrentRegion struct{ Region region.Region }
 
-// UnknownRegion reports that the scheduler doesn't know a region whose View is Silent. Holders are the regions that have its keys
+// UnknownRegion reports that the scheduler doesn't know a region whose View is Leaderless. Holders are the regions that have its keys
 // now, in key order. If they prove that the region was merged into another one, the store destroys its peer.
 type UnknownRegion struct {
 	RegionID uint64

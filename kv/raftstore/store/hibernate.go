@@ -19,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// neighbour is another store that shares hibernating regions with this store.
-type neighbour struct {
+// remoteStore is another store that shares hibernating regions with this store.
+type remoteStore struct {
 	storeID     uint64
 	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
 	leaders     int    // leaders there whose followers hibernate here
@@ -28,13 +28,13 @@ type neighbour struct {
 	silent      int    // ticks since its last sign of life
 }
 
-// neighbour returns the neighbour with this id, which it adds if necessary.
-func (s *Store) neighbour(storeID uint64) *neighbour {
-	i, found := slices.BinarySearchFunc(s.neighbours, storeID, func(n neighbour, id uint64) int { return cmp.Compare(n.storeID, id) })
+// remote returns the remote store with this id, which it adds if necessary.
+func (s *Store) remote(storeID uint64) *remoteStore {
+	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(n remoteStore, id uint64) int { return cmp.Compare(n.storeID, id) })
 	if !found {
-		s.neighbours = slices.Insert(s.neighbours, i, neighbour{storeID: storeID})
+		s.remotes = slices.Insert(s.remotes, i, remoteStore{storeID: storeID})
 	}
-	return &s.neighbours[i]
+	return &s.remotes[i]
 }
 
 // setAwake adds a peer to s.awake, the peers that get ticks, or removes it.
@@ -55,7 +55,7 @@ func (s *Store) setAwake(p *peer, awake bool) {
 
 // hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers (Replica.Hibernate). Afterwards it gets
 // no ticks (setAwake), and its leaderStore is this store. For each other store of the region, the count of followers grows by one
-// ([Store.neighbour]).
+// ([Store.remote]).
 func (s *Store) hibernateLeader(p *peer) {
 	p.Hibernate(s.incarnation)
 	p.leaderStore = s.cfg.StoreID
@@ -63,22 +63,22 @@ func (s *Store) hibernateLeader(p *peer) {
 	s.setAwake(p, false)
 }
 
-// countFollowers adds n to neighbour.followers for each other store of p's region. The peers of a region don't change while it
+// countFollowers adds n to remoteStore.followers for each other store of p's region. The peers of a region don't change while it
 // hibernates.
 func (s *Store) countFollowers(p *peer, n int) {
 	for _, other := range p.Region().Peers {
 		if other.StoreID != s.cfg.StoreID {
-			s.neighbour(other.StoreID).followers += n
+			s.remote(other.StoreID).followers += n
 		}
 	}
 }
 
 // hibernateFollower makes a follower hibernate after msg, the last append of its leader. That message is also a sign of life of the
 // leader's store (heardFrom). Afterwards the peer gets no ticks, and its leaderStore is that store. That store's
-// neighbour.leaders grows by one, and neighbour.incarnation is the incarnation of the message.
+// remoteStore.leaders grows by one, and remoteStore.incarnation is the incarnation of the message.
 func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
-	n := s.neighbour(msg.From.StoreID)
+	n := s.remote(msg.From.StoreID)
 	n.leaders++
 	n.incarnation = msg.Incarnation
 	p.leaderStore = msg.From.StoreID
@@ -86,7 +86,7 @@ func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 }
 
 // wake marks a peer as in use (Replica.Touch), even if it is already awake. The store calls it before the peer gets a request or
-// message. A peer that hibernates gets ticks again, no neighbour counts it any longer, and it learns how much time has passed
+// message. A peer that hibernates gets ticks again, no remote store counts it any longer, and it learns how much time has passed
 // (Replica.Wake). Wake needs the time at which the last tick was due: one TickInterval before nextTick. The region has the same
 // peers as when the hibernation began.
 //
@@ -101,7 +101,7 @@ func (s *Store) wake(p *peer) {
 	if p.leaderStore == s.cfg.StoreID {
 		s.countFollowers(p, -1)
 	} else {
-		n := s.neighbour(p.leaderStore)
+		n := s.remote(p.leaderStore)
 		n.leaders--
 		silent = n.silent
 	}
@@ -118,40 +118,40 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom handles a sign of life of another store. If the message's incarnation differs from the neighbour's, that store has restarted
+// heardFrom handles a sign of life of another store. If the message's incarnation differs from the known one, that store has restarted
 // and lost its leaders. Then all peers that hibernate with a leader there wake up, and no others. In any case silent becomes 0, before or
 // after they wake up. heardFrom needn't record the new incarnation: hibernateFollower does.
 //
-// An unknown store may become a neighbour. Neighbours are never removed.
+// An unknown store may be added to remotes. No store is ever removed from there.
 func (s *Store) heardFrom(msg *replica.Message) {
-	n := s.neighbour(msg.From.StoreID)
+	n := s.remote(msg.From.StoreID)
 	if n.leaders > 0 && n.incarnation != msg.Incarnation {
 		s.wakeFollowers(n.storeID)
 	}
 	n.silent = 0
 }
 
-// tickNeighbours runs in every turn, but acts only once for each value of nextTick (neighboursAt). So several late ticks count as one:
+// tickRemotes runs in every turn, but acts only once for each value of nextTick (remotesAt). So several late ticks count as one:
 // this store was paused, and heartbeats may be waiting in its queue.
 //
-//   - Every StoreHeartbeatTicks (heartbeatElapsed), each neighbour with followers gets one message in w.Immediate: a raft.MsgHeartbeat with
+//   - Every StoreHeartbeatTicks (heartbeatElapsed), each store with followers gets one message in w.Immediate: a raft.MsgHeartbeat with
 //     this store's incarnation and without a region. From and To have only a StoreID.
-//   - The silent count of each neighbour with leaders grows by one. If it is ElectionTicks or more, the followers of these
+//   - The silent count of each remote store with leaders grows by one. If it is ElectionTicks or more, the followers of these
 //     leaders wake up.
 //
-// heartbeatElapsed counts even while no neighbour has followers.
-func (s *Store) tickNeighbours(w *replica.Work) {
-	if s.neighboursAt == s.nextTick {
+// heartbeatElapsed counts even while no remote store has followers.
+func (s *Store) tickRemotes(w *replica.Work) {
+	if s.remotesAt == s.nextTick {
 		return
 	}
-	s.neighboursAt = s.nextTick
+	s.remotesAt = s.nextTick
 	s.heartbeatElapsed++
 	due := s.heartbeatElapsed >= s.cfg.StoreHeartbeatTicks
 	if due {
 		s.heartbeatElapsed = 0
 	}
-	for i := range s.neighbours {
-		n := &s.neighbours[i]
+	for i := range s.remotes {
+		n := &s.remotes[i]
 		if due && n.followers > 0 {
 			w.Immediate = append(w.Immediate, replica.Message{
 				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: n.storeID},

@@ -109,7 +109,7 @@ func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 	c.MustSucceed(leader.Merge(2, 1))
 	c.MustSucceed(leader.Split(1, "b"))
 	c.Tick(120)
-	require.True(t, late.View(2).Silent)
+	require.True(t, late.View(2).Leaderless)
 	late.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{leader.View(4).Region}})
 	c.Heal()
 	c.Tick(20)

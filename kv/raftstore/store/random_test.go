@@ -72,7 +72,7 @@ func (c *randomCluster) heartbeat() {
 	}
 	for _, s := range c.Stores {
 		for _, id := range slices.Sorted(maps.Keys(s.Views)) {
-			if s.Running() && s.Views[id].Silent {
+			if s.Running() && s.Views[id].Leaderless {
 				s.Deliver(c.lookUp(s.Views[id].Region))
 			}
 		}

@@ -97,10 +97,10 @@ type Store struct {
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs
 
-	awake            []*peer     // get ticks; the others hibernate
-	neighbours       []neighbour // ascending by store
-	neighboursAt     time.Duration
-	heartbeatElapsed int    // ticks since the last heartbeats to neighbours
+	awake            []*peer       // get ticks; the others hibernate
+	remotes          []remoteStore // ascending by store
+	remotesAt        time.Duration
+	heartbeatElapsed int    // ticks since the last heartbeats to remote stores
 	incarnation      uint64 // a random number, not 0, that tells other stores that this one has restarted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first

@@ -82,7 +82,7 @@ func (s *Store) gather() []Effect {
 	w.Answers, s.answers = s.answers, nil
 	direct := len(w.Answers)
 	w.Discards, s.turn.refused = s.turn.refused, nil
-	s.tickNeighbours(w)
+	s.tickRemotes(w)
 	s.releasePromises(w)
 	queue := s.queue
 	s.queue = nil

@@ -55,7 +55,7 @@ type block struct {
 }
 
 var (
-	frameLine  = regexp.MustCompile(`^(=== (?:RUN|NAME|CONT|PAUSE)|--- (?:PASS|FAIL|SKIP):) +(\S+)`)
+	markedLine = regexp.MustCompile(`^(=== (?:RUN|NAME|CONT|PAUSE)|--- (?:PASS|FAIL|SKIP):) +(\S+)`)
 	blockLine  = regexp.MustCompile(`^ {4}([^\s:/\\]+\.go:\d+): (.*)$`)
 	replayLine = regexp.MustCompile(`(?:^|\s)replay: *(\S.*)$`)
 )
@@ -97,7 +97,7 @@ func (t *transcript) flush() {
 		return
 	}
 	if rest, ok := strings.CutPrefix(line, string(framing)); ok {
-		if t.frame(strings.TrimLeft(rest, " ")) {
+		if t.parseMarked(strings.TrimLeft(rest, " ")) {
 			return
 		}
 		line = rest
@@ -106,13 +106,13 @@ func (t *transcript) flush() {
 	t.keep(line)
 }
 
-// frame parses a marked line and reports whether the text omits it.
-func (t *transcript) frame(line string) bool {
+// parseMarked parses a marked line and reports whether the text omits it.
+func (t *transcript) parseMarked(line string) bool {
 	t.open = false
 	if line == "PASS" || line == "FAIL" || strings.TrimSpace(line) == "=== NAME" {
 		return true
 	}
-	m := frameLine.FindStringSubmatch(line)
+	m := markedLine.FindStringSubmatch(line)
 	if m == nil {
 		return false
 	}

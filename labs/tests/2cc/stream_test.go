@@ -179,7 +179,7 @@ func TestChunkLimitIncludesTheChecksum(t *testing.T) {
 	f := newFixture(t, streamIsComplete)
 	value := strings.Repeat("v", 100)
 	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
-	const both = 11 + 2*104 + 4 // frame and column family, two pairs, checksum
+	const both = 11 + 2*104 + 4 // prefix and column family, two pairs, checksum
 	for i, c := range f.chunks(e, headerOf(testRange), both-1) {
 		f.check(len(c) < both, fmt.Sprintf("chunk %d has at most %d bytes, with its checksum", i, both-1), "%d bytes", len(c))
 	}

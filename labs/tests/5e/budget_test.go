@@ -28,7 +28,7 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 	c, _ := idle(t, failover, 20)
 	c.Tick(40)
 	budget.Budget{What: "messages, 20 idle regions, 40 ticks", Max: 40, Reference: 40, Limit: 8,
-		Advice: "One heartbeat for each store can replace those of all regions: see tickNeighbours and heardFrom."}.Count(t, len(c.Sent))
+		Advice: "One heartbeat for each store can replace those of all regions: see tickRemotes and heardFrom."}.Count(t, len(c.Sent))
 	c.Check(len(c.Sent) == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", len(c.Sent))
 }
 
@@ -83,6 +83,6 @@ func TestBudgetOfShortSilence(t *testing.T) {
 	c.Run()
 	c.Tick(electionTicks-1, c.Store(3))
 	budget.Budget{What: "awake peers after a pause", Max: 0, Reference: 0, Limit: 0,
-		Advice: "Late ticks count as one, and a store may be silent for less than ElectionTicks: see tickNeighbours.",
+		Advice: "Late ticks count as one, and a store may be silent for less than ElectionTicks: see tickRemotes.",
 	}.Count(t, awake(c.Stores...))
 }

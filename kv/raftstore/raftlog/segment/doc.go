@@ -10,20 +10,20 @@
 // is deleted in place. The newest state of a region says which indexes its log has, and for each of these indexes the newest
 // record holds the entry. These records are live, and all others are garbage. Open reads all segments to build the index (open.go).
 //
-// The records between two syncs are one frame, with one checksum. A full segment is sealed: it gets no more frames.
+// The records between two syncs are one block, with one checksum. A full segment is sealed: it gets no more blocks.
 //
 // When most bytes are garbage, the log purges its oldest segment: it appends the live records again, and keeps the file as a spare
 // for a later segment (purge.go).
 //
 // Invariants, besides those of package raftlog:
 //
-//	S1  a frame is synced before the next one is written, so a crash can tear only the last frame
+//	S1  a block is synced before the next one is written, so a crash can tear only the last block
 //	S2  a segment is sealed before the next one exists
 //	S3  segments disappear oldest first, and only when the copies of their live records are durable
 //
 // The files take about twice the live bytes at most, plus 14 segments. After a large compaction each Write frees one segment,
 // until that holds again. A segment exceeds its size by at most one batch. The index takes 24 bytes for each entry.
 //
-// What it leaves out: compression, parallel recovery, and a limit for all logs together. Damage in the last frame can't be told from
+// What it leaves out: compression, parallel recovery, and a limit for all logs together. Damage in the last block can't be told from
 // a torn write, and is dropped like one.
 package segment

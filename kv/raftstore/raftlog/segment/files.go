@@ -1,4 +1,4 @@
-// The files: frames go to the active segment, and a full segment makes way for the next one.
+// The files: blocks go to the active segment, and a full segment makes way for the next one.
 
 package segment
 
@@ -19,7 +19,7 @@ const (
 	// then has no metadata to write. That is also the reason to reuse files.
 	growBytes = 256 << 10
 
-	// bufferBytes is the size at which a frame is written although no caller has asked for a sync.
+	// bufferBytes is the size at which a block is written although no caller has asked for a sync.
 	bufferBytes = 1 << 20
 )
 
@@ -37,16 +37,16 @@ type files struct {
 	spare  int   // the number of spare segments
 	sealed []int // the sizes of the sealed segments, oldest first
 
-	syncMu   sync.Mutex // is held while a frame is written; guards the next five fields
+	syncMu   sync.Mutex // is held while a block is written; guards the next five fields
 	active   uint32
 	file     vfs.File // of the active segment
 	fileSize int
-	unused   []byte // memory for a later frame
+	unused   []byte // memory for a later block
 	failure  error  // of a write or a sync; it is final
 
-	frameMu sync.Mutex // guards all below; lock syncMu first
-	frame   []byte     // the next frame, or empty
-	offset  int        // of that frame
+	blockMu sync.Mutex // guards all below; lock syncMu first
+	block   []byte     // the next block, or empty
+	offset  int        // of that block
 }
 
 func (f *files) path(segment uint32) string {
@@ -55,48 +55,48 @@ func (f *files) path(segment uint32) string {
 
 func (f *files) oldestSealed() uint32 { return f.active - uint32(len(f.sealed)) }
 
-// atomically puts all records that fill adds into one frame. It returns the sizes of that frame and of the active segment.
-func (f *files) atomically(fill func()) (frameBytes, segmentBytes int) {
-	f.frameMu.Lock()
-	defer f.frameMu.Unlock()
+// atomically puts all records that fill adds into one block. It returns the sizes of that block and of the active segment.
+func (f *files) atomically(fill func()) (blockBytes, segmentBytes int) {
+	f.blockMu.Lock()
+	defer f.blockMu.Unlock()
 	fill()
-	return len(f.frame), f.offset + len(f.frame)
+	return len(f.block), f.offset + len(f.block)
 }
 
-// add adds a record to the next frame. It must be called within atomically.
+// add adds a record to the next block. It must be called within atomically.
 func (f *files) add(r *record) location {
-	if len(f.frame) == 0 {
-		f.frame = append(f.frame, make([]byte, headerBytes)...)
+	if len(f.block) == 0 {
+		f.block = append(f.block, make([]byte, headerBytes)...)
 	}
-	start := len(f.frame)
-	f.frame = r.appendTo(f.frame)
-	return location{f.active, uint32(f.offset + start), uint32(len(f.frame) - start), checksum(f.frame[start:])}
+	start := len(f.block)
+	f.block = r.appendTo(f.block)
+	return location{f.active, uint32(f.offset + start), uint32(len(f.block) - start), checksum(f.block[start:])}
 }
 
 // sync makes all added records durable.
 func (f *files) sync() error {
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
-	f.frameMu.Lock()
-	frame, offset := f.frame, f.offset
-	f.frame, f.offset, f.unused = f.unused, offset+len(frame), nil
-	f.frameMu.Unlock()
-	if f.failure == nil && len(frame) > 0 {
-		f.failure = f.writeFrame(frame, offset)
+	f.blockMu.Lock()
+	block, offset := f.block, f.offset
+	f.block, f.offset, f.unused = f.unused, offset+len(block), nil
+	f.blockMu.Unlock()
+	if f.failure == nil && len(block) > 0 {
+		f.failure = f.writeBlock(block, offset)
 	}
-	if cap(frame) <= 2*bufferBytes {
-		f.unused = frame[:0]
+	if cap(block) <= 2*bufferBytes {
+		f.unused = block[:0]
 	}
 	return f.failure
 }
 
-// writeFrame writes a frame to the active segment and syncs it (S1).
-func (f *files) writeFrame(frame []byte, offset int) error {
-	finishFrame(frame, f.active, offset)
-	if _, err := f.file.WriteAt(frame, int64(offset)); err != nil {
+// writeBlock writes a block to the active segment and syncs it (S1).
+func (f *files) writeBlock(block []byte, offset int) error {
+	finishBlock(block, f.active, offset)
+	if _, err := f.file.WriteAt(block, int64(offset)); err != nil {
 		return err
 	}
-	if end := offset + len(frame); end > f.fileSize {
+	if end := offset + len(block); end > f.fileSize {
 		f.fileSize = end + min(end, growBytes)
 		if _, err := f.file.WriteAt(zeros[:f.fileSize-end], int64(end)); err != nil {
 			return err
@@ -112,7 +112,7 @@ func (f *files) rotate() error {
 	}
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
-	if err := f.writeFrame(make([]byte, headerBytes), f.offset); err != nil {
+	if err := f.writeBlock(make([]byte, headerBytes), f.offset); err != nil {
 		return err
 	}
 	if f.spare > 0 {

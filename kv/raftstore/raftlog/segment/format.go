@@ -1,14 +1,14 @@
-// The format of a segment. It is a sequence of frames, and an empty frame seals it. A frame holds the records of whole batches.
+// The format of a segment. It is a sequence of blocks, and an empty block seals it. A block holds the records of whole batches.
 //
-//	frame    segment u32, offset u32, length u32, crc32c u32; records
+//	block    segment u32, offset u32, length u32, crc32c u32; records
 //	record   length u32; kind, region; then by kind:
 //	           entry     index, term, type; data
 //	           state     term, vote, commit, truncated index and term, last index and term;
 //	                     with a pending snapshot: length of the file name; file name, header
 //	           removal   nothing
 //
-// A u32 is little endian, and the other numbers are uvarints. A frame contains its own segment number and offset, so the old
-// frames of a reused file are invalid. Its checksum covers the rest of the frame.
+// A u32 is little endian, and the other numbers are uvarints. A block contains its own segment number and offset, so the old
+// blocks of a reused file are invalid. Its checksum covers the rest of the block.
 
 package segment
 
@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	headerBytes = 16 // of a frame
+	headerBytes = 16 // of a block
 	lengthBytes = 4  // of a record
 )
 
@@ -40,40 +40,40 @@ var (
 
 func checksum(p []byte) uint32 { return crc32.Checksum(p, castagnoli) }
 
-func frameChecksum(frame []byte) uint32 {
-	return crc32.Update(checksum(frame[:12]), castagnoli, frame[headerBytes:])
+func blockChecksum(block []byte) uint32 {
+	return crc32.Update(checksum(block[:12]), castagnoli, block[headerBytes:])
 }
 
-// finishFrame fills in the header of a frame.
-func finishFrame(frame []byte, segment uint32, offset int) {
-	order.PutUint32(frame, segment)
-	order.PutUint32(frame[4:], uint32(offset))
-	order.PutUint32(frame[8:], uint32(len(frame)-headerBytes))
-	order.PutUint32(frame[12:], frameChecksum(frame))
+// finishBlock fills in the header of a block.
+func finishBlock(block []byte, segment uint32, offset int) {
+	order.PutUint32(block, segment)
+	order.PutUint32(block[4:], uint32(offset))
+	order.PutUint32(block[8:], uint32(len(block)-headerBytes))
+	order.PutUint32(block[12:], blockChecksum(block))
 }
 
-// frameAt returns the records of the frame at an offset of a segment, and false if no valid frame begins there.
-func frameAt(content []byte, segment uint32, offset int) ([]byte, bool) {
+// blockAt returns the records of the block at an offset of a segment, and false if no valid block begins there.
+func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 	p := content[offset:]
 	if len(p) < headerBytes || order.Uint32(p) != segment || order.Uint32(p[4:]) != uint32(offset) {
 		return nil, false
 	}
 	size := headerBytes + uint64(order.Uint32(p[8:]))
-	if size > uint64(len(p)) || order.Uint32(p[12:]) != frameChecksum(p[:size]) {
+	if size > uint64(len(p)) || order.Uint32(p[12:]) != blockChecksum(p[:size]) {
 		return nil, false
 	}
 	return p[headerBytes:size], true
 }
 
-// hasFrameFrom reports whether a valid frame begins at or after an offset.
-func hasFrameFrom(content []byte, segment uint32, offset int) bool {
+// hasBlockFrom reports whether a valid block begins at or after an offset.
+func hasBlockFrom(content []byte, segment uint32, offset int) bool {
 	for start := order.AppendUint32(nil, segment); ; offset++ {
 		skip := bytes.Index(content[offset:], start)
 		if skip < 0 {
 			return false
 		}
 		offset += skip
-		if _, ok := frameAt(content, segment, offset); ok {
+		if _, ok := blockAt(content, segment, offset); ok {
 			return true
 		}
 	}

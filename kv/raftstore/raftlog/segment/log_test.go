@@ -51,7 +51,7 @@ func batchOf(region uint64, entries ...raft.Entry) *raftlog.Batch {
 	return &b
 }
 
-// fill appends n entries to a region, each in a frame of its own, and compacts all but the last keep entries.
+// fill appends n entries to a region, each in a block of its own, and compacts all but the last keep entries.
 func fill(t *testing.T, l *Log, region, n, keep uint64) {
 	t.Helper()
 	s, _, _ := l.State(region)
@@ -81,7 +81,7 @@ func flip(t *testing.T, l *Log, segment uint32, offset int) {
 	require.NoError(t, err)
 }
 
-func TestTornLastFrameIsDropped(t *testing.T) {
+func TestTornLastBlockIsDropped(t *testing.T) {
 	for torn := 0; ; torn++ {
 		l := open(t, vfs.NewMem())
 		fill(t, l, 7, 1, 1)
@@ -93,11 +93,11 @@ func TestTornLastFrameIsDropped(t *testing.T) {
 		flip(t, l, 1, offset)
 		open(t, l.files.fs) // seals the segment
 		s, _, _ := open(t, l.files.fs).State(7)
-		require.EqualValues(t, 1, s.Last.Index, "byte %d of the frame is wrong", torn)
+		require.EqualValues(t, 1, s.Last.Index, "byte %d of the block is wrong", torn)
 	}
 }
 
-func TestDamageBeforeTheLastFrameIsReported(t *testing.T) {
+func TestDamageBeforeTheLastBlockIsReported(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 10, 100)
 	require.Len(t, l.files.sealed, 1)

@@ -74,18 +74,18 @@ func (l *Log) recover() error {
 	if err := f.openActive(); err != nil {
 		return err
 	}
-	return f.rotate() // no new frame mixes with the remains of a torn one
+	return f.rotate() // no new block mixes with the remains of a torn one
 }
 
-// loadSegment reads the frames of a segment, and returns where its records end.
+// loadSegment reads the blocks of a segment, and returns where its records end.
 func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundEntry) (offset int, err error) {
 	content, err := l.files.content(segment)
 	if err != nil {
 		return 0, err
 	}
 	for {
-		records, ok := frameAt(content, segment, offset)
-		if !ok && (!isLast || hasFrameFrom(content, segment, offset)) { // no crash leaves that (S1, S2)
+		records, ok := blockAt(content, segment, offset)
+		if !ok && (!isLast || hasBlockFrom(content, segment, offset)) { // no crash leaves that (S1, S2)
 			return 0, l.damaged(segment, offset)
 		}
 		if len(records) == 0 {

@@ -30,7 +30,7 @@ func (l *Log) Sync() error { return l.files.sync() }
 
 // write writes the records that fill adds, and the states of the regions that it changes.
 func (l *Log) write(fill func(), d engine.Durability) error {
-	frameBytes, segmentBytes := l.files.atomically(func() {
+	blockBytes, segmentBytes := l.files.atomically(func() {
 		fill()
 		l.addStates()
 	})
@@ -38,7 +38,7 @@ func (l *Log) write(fill func(), d engine.Durability) error {
 	case segmentBytes >= l.segmentBytes:
 		defer l.shrinkCaches()
 		return l.files.rotate()
-	case d == engine.Synced || frameBytes >= bufferBytes:
+	case d == engine.Synced || blockBytes >= bufferBytes:
 		return l.files.sync()
 	}
 	return nil
