@@ -35,7 +35,7 @@ A variant that is rejected shows a test that demands more than the contract.`))
 }
 
 func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Command {
-	var only, jsonFile string
+	var only, tests, jsonFile string
 	var jobs int
 	var every, mechanical, survivors bool
 	command := &cobra.Command{
@@ -49,7 +49,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 				return fmt.Errorf("a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
 					name)
 			}
-			run := corpusRun{cmd: cmd, root: here.Root, kind: kind, only: only, jobs: jobs, allTests: every, mechanical: mechanical,
+			run := corpusRun{cmd: cmd, root: here.Root, kind: kind, only: only, tests: tests, jobs: jobs, allTests: every, mechanical: mechanical,
 				survivors: survivors, killers: readKillers(here.Root)}
 			results, err := run.all(stages)
 			if err != nil {
@@ -67,6 +67,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 		},
 	}
 	command.Flags().StringVar(&only, "name", "", "run only the entry with this `name`")
+	command.Flags().StringVar(&tests, "run", "", "run only the tests whose names begin with this `prefix`, such as TestGenerated")
 	command.Flags().BoolVar(&every, "all", false, "run all tests against each entry, and list those that fail for none")
 	if kind == mutant.Mutants {
 		command.Flags().BoolVar(&mechanical, "mechanical", false,
@@ -84,6 +85,7 @@ type corpusRun struct {
 	root     string
 	kind     mutant.Kind
 	only     string
+	tests    string // the prefix of the tests to run
 	jobs     int
 	allTests bool
 	killers  killers
@@ -107,6 +109,7 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		if err != nil {
 			return nil, err
 		}
+		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return !strings.HasPrefix(t.Name, c.tests) })
 		if c.only != "" {
 			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
 				return e.Name != c.only && !strings.HasPrefix(e.Name, c.only+":") // a mechanical mutant's name begins with its function

@@ -41,8 +41,10 @@ type harness struct {
 	*cluster.Cluster
 }
 
-// newHarness returns a cluster with store 1 and region 1, whose peer is 11.
-func newHarness(t *testing.T, rule explain.Rule) *harness {
+const stores = 4
+
+// newHarness returns a cluster with the stores 1 to 4 and region 1, whose peer is 11.
+func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{History: explain.History{T: t, Rule: rule}}
 	c, err := cluster.New(cluster.Meta{ClusterID: 7}, nil)
@@ -50,13 +52,18 @@ func newHarness(t *testing.T, rule explain.Rule) *harness {
 	change, err := c.Bootstrap(cluster.Store{ID: 1, Address: "127.0.0.1:20160"}, parse(t, "1 .-. 1/1 11 11 5").Region)
 	h.Must("Bootstrap", err)
 	c.Commit(change)
+	for id := uint64(2); id <= stores; id++ {
+		change, err = c.PutStore(cluster.Store{ID: id, Address: fmt.Sprintf("127.0.0.%d:20160", id)})
+		h.Must("PutStore", err)
+		c.Commit(change)
+	}
 	h.Cluster = c
 	h.Logf("region 1 has all keys: 1 .-. 1/1 11 11 0")
 	return h
 }
 
 // parse returns the heartbeat of a text.
-func parse(t *testing.T, text string) cluster.RegionInfo {
+func parse(t testing.TB, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string
 	var info cluster.RegionInfo
@@ -83,7 +90,11 @@ func parse(t *testing.T, text string) cluster.RegionInfo {
 func (h *harness) heartbeat(text string) (cluster.HeartbeatResult, string) {
 	h.T.Helper()
 	h.Logf("heartbeat %s", text)
-	result, err := h.RegionHeartbeat(parse(h.T.(*testing.T), text))
+	return h.send(parse(h.T, text))
+}
+
+func (h *harness) send(info cluster.RegionInfo) (cluster.HeartbeatResult, string) {
+	result, err := h.RegionHeartbeat(info)
 	switch {
 	case err == nil:
 		return result, "ok"

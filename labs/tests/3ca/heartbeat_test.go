@@ -5,6 +5,8 @@ package stage3ca_test
 import (
 	"fmt"
 	"testing"
+
+	"tinykv/scheduler/cluster"
 )
 
 func TestSplitArrivesInAnyOrder(t *testing.T) {
@@ -152,4 +154,27 @@ func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	report("a pending peer")
 	info.Down = []uint64{13}
 	report("a peer that is down")
+}
+
+func TestLoadOfAStore(t *testing.T) {
+	h := newHarness(t, loads)
+	for _, step := range []struct {
+		text string
+		size uint64
+		want cluster.Load
+	}{
+		{"1 .-. 1/1 11 11 5", 100, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 100}},
+		{"1 .-. 2/1 11,12 12 6", 120, cluster.Load{Replicas: 1, Bytes: 120}},
+		{"2 g-. 2/2 21,22 21 5", 50, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 50}}, // region 1 is outdated
+		{"1 .-g 2/2 12,11 11 7", 70, cluster.Load{Replicas: 2, Leaders: 2, Bytes: 120}},
+		{"1 .-g 3/2 12 12 8", 70, cluster.Load{Replicas: 1, Leaders: 1, Bytes: 50}},
+	} {
+		info := parse(t, step.text)
+		info.ApproximateSize = step.size
+		h.Logf("heartbeat %s, %d bytes", step.text, step.size)
+		_, err := h.RegionHeartbeat(info)
+		h.Must("the heartbeat", err)
+		got := h.Stores()[0].Load
+		h.Check(got == step.want, fmt.Sprintf("store 1 has %+v", step.want), "%+v", got)
+	}
 }

@@ -13,5 +13,7 @@
 //  2. Tests take their seeds from Seeds, and a failure ends with the command that replays it.
 //  3. Keys and values are quoted and short, and nil differs from empty.
 //
+// Generate runs a test on generated cases, and shrinks a failure to a few steps.
+//
 // The package imports nothing of the product, so all stages can use it.
 package explain

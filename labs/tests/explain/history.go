@@ -22,6 +22,9 @@ type History struct {
 // Logf records a step.
 func (h *History) Logf(format string, args ...any) {
 	h.list = append(h.list, fmt.Sprintf(format, args...))
+	if c, ok := h.T.(*Case); ok {
+		c.logged = append(c.logged, h.list[len(h.list)-1])
+	}
 }
 
 // Steps returns the number of recorded steps.

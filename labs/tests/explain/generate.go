@@ -1,0 +1,238 @@
+// Generated cases: a test draws its inputs from a seed, and a failure is shrunk to a few steps.
+
+package explain
+
+import (
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// maxReportLines limits the report of a generated case. The grader adds a few lines.
+const maxReportLines = 50
+
+// Generate runs test once for each of n seeds (see Seeds). The test draws its inputs from c, and uses c in place of t:
+//
+//	explain.Generate(t, "3ca", 500, func(c *explain.Case) {
+//		h := newHarness(c, rule) // the harness of the direct tests, so a failure has their notation
+//		for range c.Steps(20) {
+//			key := explain.Pick(c, "a", "", "a\x00")
+//			// Call the code, and compare all that is observable with a model.
+//		}
+//	})
+//
+// Generate shrinks the first case that fails or panics: it runs the test again with fewer steps and smaller choices, as
+// Hypothesis does (MacIver and Donaldson, ECOOP 2020). So the test must depend on nothing but its choices, and list the
+// plainest alternative first. The report is the failure of the smallest case, and the command that replays the seed.
+func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
+	t.Helper()
+	for _, seed := range Seeds(n) {
+		c := &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 0))}
+		if !c.fails(test) {
+			continue
+		}
+		c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
+		if c.failure == "" {
+			// The panic is not recovered this time, so that it has the stack trace of the smallest case.
+			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)), t, stage, seed))
+			c.replay(c.made).run(test)
+			panic(c.panicked)
+		}
+		t.Fatal(report(c.failure, t, stage, seed))
+	}
+}
+
+// report cuts the middle out of a long failure, and adds the replay command.
+func report(failure string, t testing.TB, stage string, seed uint64) string {
+	lines := strings.Split(strings.TrimSpace(failure), "\n")
+	if cut := len(lines) - maxReportLines; cut > 0 {
+		const head = 8
+		lines = slices.Replace(lines, head, head+cut+1, fmt.Sprintf("%14s(%d more lines)", "", cut+1))
+	}
+	return strings.Join(lines, "\n") + "\n    " + strings.Replace(Replay(t, stage, seed), " ", "   ", 1)
+}
+
+// Case is one run of a generated test. It is a testing.TB on which any failure ends the case, and logs are dropped.
+type Case struct {
+	testing.TB
+	rng   *rand.Rand // nil in a replay
+	given []choices  // what a replay has left; given[0] belongs to the last element of made
+	made  []choices
+
+	logged   []string // the steps of all histories, for the report of a panic
+	cleanups []func()
+	failure  string
+	panicked any
+}
+
+// choices are the numbers drawn in one step, or between two loops of steps.
+type choices struct {
+	step   bool
+	values []int
+}
+
+// IntN draws a number from 0 to n-1. It shrinks towards 0.
+func (c *Case) IntN(n int) int {
+	current := &c.made[len(c.made)-1]
+	v := 0
+	if c.rng != nil {
+		v = c.rng.IntN(n)
+	} else if i := len(current.values); len(c.given) > 0 && i < len(c.given[0].values) {
+		v = c.given[0].values[i] % n
+	}
+	current.values = append(current.values, v)
+	return v
+}
+
+// OneIn reports true once in n times. It shrinks towards false.
+func (c *Case) OneIn(n int) bool { return c.IntN(n) == n-1 }
+
+// Pick draws one of the alternatives. Repeat one to make it more likely. It shrinks towards the first.
+func Pick[T any](c *Case, alternatives ...T) T { return alternatives[c.IntN(len(alternatives))] }
+
+// Steps yields 0 to n-1. Shrinking removes iterations with their choices, so a step must make sense in any state. A test
+// may have several loops, one after the other, but not one in another.
+func (c *Case) Steps(n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		moreGiven := func() bool { return len(c.given) > 1 && c.given[1].step }
+		for i := 0; i < n && (c.rng != nil || moreGiven()); i++ {
+			if c.begin(true); !yield(i) {
+				break
+			}
+		}
+		for moreGiven() {
+			c.given = c.given[1:]
+		}
+		c.begin(false)
+	}
+}
+
+func (c *Case) begin(step bool) {
+	c.made = append(c.made, choices{step: step})
+	c.given = c.given[min(1, len(c.given)):]
+}
+
+// replay returns a case that makes the given choices, and chooses 0 where they end.
+func (c *Case) replay(given []choices) *Case { return &Case{TB: c.TB, given: given} }
+
+func (c *Case) run(test func(*Case)) {
+	c.made = []choices{{}}
+	defer func() {
+		for _, f := range slices.Backward(c.cleanups) {
+			f()
+		}
+	}()
+	test(c)
+}
+
+// fails runs the case, and reports whether it failed or panicked.
+func (c *Case) fails(test func(*Case)) (failed bool) {
+	defer func() {
+		c.panicked = recover()
+		failed = c.panicked != nil || c.failure != ""
+	}()
+	c.run(test)
+	return false
+}
+
+// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time would make the report
+// depend on the machine.
+func (c *Case) shrink(test func(*Case), budget int) *Case {
+	progress := true
+	try := func(given []choices) bool {
+		if budget--; budget < 0 {
+			return false
+		}
+		next := c.replay(given)
+		if !next.fails(test) || slices.Compare(next.size(), c.size()) >= 0 {
+			return false
+		}
+		c, progress = next, true
+		return true
+	}
+	for progress {
+		progress = false
+		// Remove halves of the steps, then quarters, down to single steps (delta debugging, Zeller 1999).
+		for size := len(c.made) / 2; size > 0; size /= 2 {
+			for at := len(c.made) - size; at > 0; at -= size {
+				if end := at + size; end <= len(c.made) && !slices.ContainsFunc(c.made[at:end], func(s choices) bool { return !s.step }) {
+					try(slices.Concat(c.made[:at], c.made[end:]))
+				}
+			}
+		}
+		for i := 0; i < len(c.made); i++ {
+			for j := 0; i < len(c.made) && j < len(c.made[i].values); j++ {
+				v := c.made[i].values[j]
+				for _, smaller := range slices.Compact([]int{0, v / 2, v - 1}) {
+					given := slices.Clone(c.made)
+					given[i].values = slices.Clone(given[i].values)
+					given[i].values[j] = smaller
+					if v == 0 || try(given) {
+						break
+					}
+				}
+			}
+		}
+	}
+	return c
+}
+
+// size orders cases: by the number of steps, then by the sum of the choices.
+func (c *Case) size() []int {
+	sum := 0
+	for _, s := range c.made {
+		for _, v := range s.values {
+			sum += v
+		}
+	}
+	return []int{len(c.made), sum}
+}
+
+// Fatal ends the case with a failure.
+func (c *Case) Fatal(args ...any) {
+	if c.failure == "" {
+		c.failure = fmt.Sprintln(args...)
+	}
+	panic("the generated case has failed")
+}
+
+// Fatalf is like Fatal.
+func (c *Case) Fatalf(format string, args ...any) { c.Fatal(fmt.Sprintf(format, args...)) }
+
+// Error is like Fatal.
+func (c *Case) Error(args ...any) { c.Fatal(args...) }
+
+// Errorf is like Fatal.
+func (c *Case) Errorf(format string, args ...any) { c.Fatalf(format, args...) }
+
+// Fail is like Fatal.
+func (c *Case) Fail() { c.Fatal("The case has failed.") }
+
+// FailNow is like Fatal.
+func (c *Case) FailNow() { c.Fail() }
+
+// Failed reports whether the case has failed.
+func (c *Case) Failed() bool { return c.failure != "" }
+
+// Helper does nothing: the report names the line that calls Generate.
+func (c *Case) Helper() {}
+
+// Log does nothing.
+func (c *Case) Log(...any) {}
+
+// Logf does nothing.
+func (c *Case) Logf(string, ...any) {}
+
+// Cleanup registers a function that runs when the case ends.
+func (c *Case) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }
+
+// TempDir returns a directory that is removed when the case ends.
+func (c *Case) TempDir() string {
+	dir := c.TB.TempDir()
+	c.Cleanup(func() { _ = os.RemoveAll(dir) }) // the test tries again when it ends
+	return dir
+}
