@@ -3,6 +3,7 @@
 package tinykv_test
 
 import (
+	_ "embed"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/modfile"
 )
 
 // directions says which of our packages a package may import, by its path below the module. A name that ends in "/..." stands for
@@ -108,7 +110,11 @@ var directions = map[string][]string{
 // standardOnly lists the packages that import nothing outside the standard library.
 var standardOnly = []string{"raft", "raft/rafttest", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
 
-const module = "tinykv/"
+//go:embed go.mod
+var goMod []byte
+
+// module is the prefix of our import paths.
+var module = modfile.ModulePath(goMod) + "/"
 
 func TestImportsFollowTheDirections(t *testing.T) {
 	seen := map[string]bool{}

@@ -7,21 +7,20 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
+	"golang.org/x/mod/modfile"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/pluginpb"
 )
-
-// module is the prefix of every go_package option; the plugins cut it off, so that paths start at the module's root.
-const module = "tinykv"
 
 // plugins are the tools of go.mod that write code, in the order in which they run.
 var plugins = []string{"protoc-gen-go", "protoc-gen-go-grpc"}
@@ -38,6 +37,12 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	goMod, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		return nil, fmt.Errorf("read the module's path: %w", err)
+	}
+	// Every go_package option begins with the module's path. The plugins cut it off, so that files are named from the module's root.
+	request.Parameter = proto.String("module=" + modfile.ModulePath(goMod))
 	files, err := packagePages(request)
 	if err != nil {
 		return nil, err
@@ -76,10 +81,7 @@ func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, e
 	if err != nil {
 		return nil, fmt.Errorf("compile the sources: %w", err)
 	}
-	request := &pluginpb.CodeGeneratorRequest{
-		FileToGenerate: names,
-		Parameter:      proto.String("module=" + module),
-	}
+	request := &pluginpb.CodeGeneratorRequest{FileToGenerate: names}
 	seen := map[string]bool{}
 	for _, file := range linked {
 		request.ProtoFile = appendWithImports(request.ProtoFile, file, seen)

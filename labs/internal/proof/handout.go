@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/mod/modfile"
+
 	"tinykv/labs/course"
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/overlay"
@@ -156,6 +158,7 @@ func sameMethod(name, function string) bool {
 // nameTable contains the names that a tree declares.
 type nameTable struct {
 	tree     overlay.Files
+	module   string // the path in go.mod
 	dirs     map[string]bool
 	bases    map[string]bool            // of files, without directory
 	packages map[string]map[string]bool // by package: its top-level names
@@ -168,6 +171,7 @@ func (p *prover) namesOf(tree overlay.Files) *nameTable {
 	t := &nameTable{
 		tree: tree, dirs: map[string]bool{}, bases: map[string]bool{}, packages: map[string]map[string]bool{},
 		members: map[string]map[string]bool{}, all: map[string]bool{}, foreign: map[string]bool{},
+		module: modfile.ModulePath(tree["go.mod"]),
 	}
 	for name, content := range tree {
 		t.bases[path.Base(name)] = true
@@ -200,7 +204,7 @@ func put(m map[string]map[string]bool, key, value string) {
 func (t *nameTable) addFile(file *ast.File) {
 	pkg := file.Name.Name
 	for _, s := range file.Imports {
-		if p, err := strconv.Unquote(s.Path.Value); err == nil && !strings.HasPrefix(p, "tinykv/") {
+		if p, err := strconv.Unquote(s.Path.Value); err == nil && !strings.HasPrefix(p, t.module+"/") {
 			t.foreign[path.Base(p)] = true
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/jsonfile"
@@ -45,8 +44,6 @@ type record struct {
 // Find returns the tree that contains dir.
 func Find(dir string) (*Tree, error) { return FindFor(dir, course.Stages()) }
 
-var moduleLine = regexp.MustCompile(`(?m)^module tinykv$`)
-
 // FindFor is like Find with another table of stages.
 func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 	start, err := filepath.Abs(dir)
@@ -54,8 +51,7 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 		return nil, fmt.Errorf("find the workspace: %w", err)
 	}
 	for root := start; ; root = filepath.Dir(root) {
-		mod, err := os.ReadFile(filepath.Join(root, "go.mod"))
-		if err == nil && moduleLine.Match(mod) {
+		if isRoot(root) {
 			return open(root, stages)
 		}
 		if filepath.Dir(root) == root {
@@ -63,6 +59,13 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 				start)
 		}
 	}
+}
+
+// isRoot reports whether dir is a module, of any name, that contains the graded tests.
+func isRoot(dir string) bool {
+	_, noModule := os.Stat(filepath.Join(dir, "go.mod"))
+	_, noTests := os.Stat(filepath.Join(dir, "labs", "tests"))
+	return noModule == nil && noTests == nil
 }
 
 // open reads the record of the workspace at root.
