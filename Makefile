@@ -11,7 +11,7 @@ export GO111MODULE = on
 export GOWORK = off
 
 # What decides without I/O has no goroutine, so nothing in it can race: make race leaves it out.
-PURE = ^tinykv/(kv/(command|raw|region|replica|sim|store)|scheduler/(balance|cluster|sim|tso))(/|$$)
+PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
 export DIR FROM
 
 .DEFAULT_GOAL := help
@@ -93,7 +93,7 @@ study: labs ## compare a cluster without and with each optimization: make study 
 soak: labs ## play a stage's seeded tests with thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
 	@$(if $(STAGE),,echo "say which: make soak STAGE=2aa" >&2; exit 1;) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-replay: labs ## play a failed run again and tell its story: make replay FILE=.labs/internal/soak/...
+replay: labs ## play a failed run again and tell its story: make replay FILE=.labs/soak/...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
 
 flaky: labs ## repeat the tests of make test on a busy machine, and list those that fail sometimes: make flaky [RUNS=20] [JOBS=4] [PKG=./...]

@@ -28,7 +28,7 @@ func init() {
 make test, they run with -short.
 
 Press ctrl-C to stop. The next call continues where this one stopped. If the code of a package changes, its runs begin again. The
-output of each test's first failure is in .labs/internal/flaky.`,
+output of each test's first failure is in .labs/flaky.`,
 		Example: "  labs flaky --runs 20\n  labs flaky ./kv/raftstore/store ./kv/server --runs 100",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, err := workspace.Find(".")

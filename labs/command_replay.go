@@ -41,7 +41,7 @@ If the run still fails, the command removes the decisions that the failure doesn
 files: the shorter trace, and a page that draws it in a browser.
 
 Without a FILE the command lists the stored runs.`,
-		Example: "  labs replay .labs/internal/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
+		Example: "  labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +
 			"  labs replay .labs/traces/labs-tests-2aa-TestElectionsUnderFaults-seed17.trace",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -86,7 +86,7 @@ func listRuns(w io.Writer, root string) error {
 		}
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(w, "There are no failed runs. Seeded tests store them in .labs/traces, labs soak in .labs/internal/soak.")
+		fmt.Fprintln(w, "There are no failed runs. Seeded tests store them in .labs/traces, labs soak in .labs/soak.")
 		return nil
 	}
 	slices.SortStableFunc(all, func(a, b file) int { return b.written.Compare(a.written) })

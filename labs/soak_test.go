@@ -96,7 +96,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	result, err := soakStage(t.Context(), &out, here, seededStage, tests, f)
 	require.NoError(t, err, out.String())
 	require.False(t, result.Good(), out.String())
-	const file = ".labs/internal/soak/9a-TestClusters-seed17.txt"
+	const file = ".labs/soak/9a-TestClusters-seed17.txt"
 	for _, want := range []string{"✗ TestClusters seed 17: two leaders\n    go run ./labs replay " + file,
 		"60 seeds run in", ", 1 failures"} {
 		assert.Contains(t, out.String(), want)
@@ -104,8 +104,8 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	record, err := os.ReadFile(filepath.Join(here.Root, file))
 	require.NoError(t, err)
 	for _, want := range []string{"# replay: go run ./labs test 9a --run TestClusters --seed 17\n",
-		"# trace: .labs/internal/soak/clusters-seed17.trace\n", "trace:    .labs/internal/soak/clusters-seed17.trace",
-		"# picture: .labs/internal/soak/clusters-seed17.html\n", "picture:  .labs/internal/soak/clusters-seed17.html"} {
+		"# trace: .labs/soak/clusters-seed17.trace\n", "trace:    .labs/soak/clusters-seed17.trace",
+		"# picture: .labs/soak/clusters-seed17.html\n", "picture:  .labs/soak/clusters-seed17.html"} {
 		assert.Contains(t, string(record), want)
 	}
 
@@ -115,7 +115,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	require.Equal(t, "17", fields["seed"])
 	kept, err := readRun(here.Root, filepath.Join(here.Root, fields["trace"]))
 	require.NoError(t, err)
-	require.Equal(t, filepath.Join(here.Root, ".labs/internal/soak/clusters-seed17.html"), kept.visualization)
+	require.Equal(t, filepath.Join(here.Root, ".labs/soak/clusters-seed17.html"), kept.visualization)
 	kept.stage, kept.pkg = seededStage, "" // a stage that the course does not have
 	out.Reset()
 	assert.Error(t, kept.replay(t.Context(), &out, here))

@@ -42,8 +42,9 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 		return nil, fmt.Errorf("read the module's path: %w", err)
 	}
 	// Every go_package option begins with the module's path. The plugins cut it off, so that files are named from the module's root.
-	request.Parameter = proto.String("module=" + modfile.ModulePath(goMod))
-	files, err := packagePages(request)
+	module := modfile.ModulePath(goMod)
+	request.Parameter = proto.String("module=" + module)
+	files, err := packagePages(request, module)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 const packageField = 2
 
 // packagePages writes a doc.go for every source that is to be generated.
-func packagePages(request *pluginpb.CodeGeneratorRequest) ([]generatedFile, error) {
+func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]generatedFile, error) {
 	var files []generatedFile
 	for _, file := range request.ProtoFile {
 		name := file.GetPackage()

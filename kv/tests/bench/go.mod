@@ -99,4 +99,4 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-replace tinykv => ../..
+replace tinykv => ../../..

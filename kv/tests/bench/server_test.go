@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	}
 	binary = filepath.Join(dir, "kv")
 	build := exec.Command("go", "build", "-trimpath", "-o", binary, "./kv")
-	build.Dir = filepath.Join("..", "..") // the module of the server
+	build.Dir = filepath.Join("..", "..", "..") // the module of the server
 	build.Stdout, build.Stderr = os.Stderr, os.Stderr
 	code := 1
 	if err := build.Run(); err == nil {

@@ -58,7 +58,7 @@ func typeIn(t *testing.T, s *Shell, out *bytes.Buffer, prompt, line string) {
 }
 
 func TestSessionsOfTheGuide(t *testing.T) {
-	page, err := os.ReadFile("../../doc/life-of-a-transaction.md")
+	page, err := os.ReadFile("../../../doc/life-of-a-transaction.md")
 	require.NoError(t, err)
 	var want string
 	for _, block := range strings.Split(string(page), "```\n") {

@@ -39,7 +39,7 @@ func build(t *testing.T, changes map[string]string) Files {
 }
 
 func TestWholeTreeHasNoDeadLinks(t *testing.T) {
-	pages, err := Build(os.DirFS("../.."))
+	pages, err := Build(os.DirFS("../../.."))
 	require.NoError(t, err)
 	assert.Contains(t, pages, "index.html")
 }

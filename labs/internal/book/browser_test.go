@@ -19,7 +19,7 @@ import (
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	b := browser.Start(t)
-	site, err := Build(os.DirFS("../.."))
+	site, err := Build(os.DirFS("../../.."))
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, site.WriteTo(dir))

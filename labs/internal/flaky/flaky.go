@@ -25,7 +25,7 @@ import (
 )
 
 // Dir is the directory of the records and of the output of failures, relative to the root of the tree.
-const Dir = ".labs/internal/flaky"
+const Dir = ".labs/flaky"
 
 // timeout stops a package whose tests hang. The slowest package needs a tenth of it on an idle machine.
 const timeout = "40m"

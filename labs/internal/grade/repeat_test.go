@@ -19,7 +19,7 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 	for _, test := range earlier.Tests[1:] {
 		except = append(except, test.Name)
 	}
-	budget, err := os.ReadFile("../tests/budget/budget.go")
+	budget, err := os.ReadFile("../../tests/budget/budget.go")
 	require.NoError(t, err)
 	write(t, root, map[string]string{
 		"go.mod":           "module tiny\n\ngo 1.26\n",

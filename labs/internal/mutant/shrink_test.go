@@ -29,7 +29,7 @@ func TestFailuresShrink(t *testing.T) {
 	if *shrinkStages == "" {
 		t.Skip("takes minutes: make shrink")
 	}
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	var sizes []int
 	for _, stage := range course.Stages() {

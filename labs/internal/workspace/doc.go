@@ -4,7 +4,7 @@
 //	clone of TinyKV                     a learner's workspace
 //	  the reference      --Create-->      the starter (package starter), handouts, graded tests
 //	  labs/mutants                        Makefile, README.md for a learner
-//	                                      .labs/internal/workspace.json      the first stage that has stubs
+//	                                      .labs/workspace.json      the first stage that has stubs
 //	                                      .labs/reference.tar.gz    the reference
 //	                                      .git                      one commit, so that git diff shows the learner's work
 //	a later clone        --Update-->      merges the new starter into the learner's work

@@ -16,10 +16,10 @@ import (
 // Paths within a workspace.
 const (
 	Dir           = ".labs"
-	recordFile    = ".labs/internal/workspace.json"
+	recordFile    = ".labs/workspace.json"
 	referenceFile = ".labs/reference.tar.gz"
 	backupDir     = ".labs/backup"
-	overlayDir    = ".labs/internal/overlay"
+	overlayDir    = ".labs/overlay"
 )
 
 // format is the version of workspace.json and of the archive.

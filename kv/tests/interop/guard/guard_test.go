@@ -25,7 +25,7 @@ import (
 )
 
 // protoDir is where our sources are, as seen from this package.
-const protoDir = "../../../proto"
+const protoDir = "../../../../proto"
 
 func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {
 	files := ourFiles(t)

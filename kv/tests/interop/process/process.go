@@ -62,15 +62,15 @@ func Build(ctx context.Context, dir string) (Programs, error) {
 	return In(dir), nil
 }
 
-// moduleRoot returns the directory of the module tinykv, two levels above this module's.
+// moduleRoot returns the directory of the module tinykv, three levels above this module's.
 func moduleRoot(ctx context.Context) (string, error) {
 	output, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find this module (run inside kv/tests/interop): %w", err)
 	}
 	here := filepath.Dir(strings.TrimSpace(string(output)))
-	root := filepath.Join(here, "..", "..")
-	if _, err := os.Stat(filepath.Join(root, "kv", "interop", "go.mod")); err != nil {
+	root := filepath.Join(here, "..", "..", "..")
+	if _, err := os.Stat(filepath.Join(root, "kv", "tests", "interop", "go.mod")); err != nil {
 		return "", fmt.Errorf("run this inside kv/tests/interop: %w", err)
 	}
 	return root, nil

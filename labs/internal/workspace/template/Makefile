@@ -43,7 +43,7 @@ study: labs ## compare a cluster without and with each optimization: make study 
 soak: labs ## run thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
 	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
 
-replay: labs ## replay a failed run: make replay FILE=.labs/internal/soak/...
+replay: labs ## replay a failed run: make replay FILE=.labs/soak/...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
 
 hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1 [TIER=2]
