@@ -10,7 +10,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -30,6 +29,13 @@ import (
 )
 
 const clusterID = 42
+
+// testingT is what a cluster needs of a test. Examples have no testing.T.
+type testingT interface {
+	require.TestingT
+	Helper()
+	Cleanup(func())
+}
 
 // testCluster has the regions, the pairs, and the servers by address.
 type testCluster struct {
@@ -56,7 +62,7 @@ type testCluster struct {
 
 // newTestCluster returns a cluster with stores 1 to 3 and regions that end at bounds. Each region has a peer on each store, and
 // store 1 leads.
-func newTestCluster(t *testing.T, bounds ...string) *testCluster {
+func newTestCluster(t testingT, bounds ...string) *testCluster {
 	t.Helper()
 	cluster := &testCluster{
 		leaders: map[uint64]uint64{}, pairs: map[string]string{}, listeners: map[string]*bufconn.Listener{},
@@ -89,7 +95,7 @@ func (cluster *testCluster) addRegion(id uint64, keys region.Range) {
 	cluster.leaders[id] = 1
 }
 
-func (cluster *testCluster) serve(t *testing.T, addr string, register func(*grpc.Server), opts ...grpc.ServerOption) {
+func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.Server), opts ...grpc.ServerOption) {
 	g := grpc.NewServer(opts...)
 	register(g)
 	lis := bufconn.Listen(1 << 20)
@@ -100,7 +106,7 @@ func (cluster *testCluster) serve(t *testing.T, addr string, register func(*grpc
 	t.Cleanup(g.Stop)
 }
 
-func (cluster *testCluster) client(t *testing.T, opts client.Options) *client.Client {
+func (cluster *testCluster) client(t testingT, opts client.Options) *client.Client {
 	t.Helper()
 	opts.Scheduler, opts.Seed = []string{"pd:1"}, 1
 	opts.DialOptions = append(opts.DialOptions, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn,

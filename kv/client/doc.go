@@ -44,6 +44,8 @@
 //		return txn.Set([]byte("b"), value)
 //	})
 //
+// Snapshot isolation allows write skew; Txn.LockAtCommit prevents it. For keys that many clients write, see RunOptions.
+//
 // # What it leaves out
 //
 // Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may serve a read.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 
 	"tinykv/kv/region"
 	"tinykv/proto/kvrpcpb"
@@ -28,41 +29,48 @@ type ScanOptions struct {
 
 // Scan returns at most limit pairs. A negative limit is an error.
 func (r Raw) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
-	if limit < 0 {
-		return nil, fmt.Errorf("scan: %w: a limit of %d", ErrRefused, limit)
-	}
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop() // pages that are read ahead
-	var pairs []Pair
-	for s := newScanner(r.c, r, opts); len(pairs) < limit && s.more(); {
-		page, err := s.next(ctx, limit-len(pairs))
+	return firstPairs(r.c.all(ctx, r, opts, limit), limit)
+}
+
+// firstPairs returns the first pairs of a scan, at most limit of them.
+func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) {
+	switch {
+	case limit < 0:
+		return nil, fmt.Errorf("scan: %w: a limit of %d", ErrRefused, limit)
+	case limit == 0:
+		return nil, nil
+	}
+	for pair, err := range scan {
 		if err != nil {
 			return nil, err
 		}
-		pairs = append(pairs, page...)
+		if pairs = append(pairs, pair); len(pairs) == limit {
+			break
+		}
 	}
-	return pairs[:min(len(pairs), limit)], nil
+	return pairs, nil
 }
 
 // All yields all pairs of a range of any size, and ends after an error. Each page is read at a different time, within
 // DefaultTimeout if ctx has no deadline.
 func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
-	return r.c.all(ctx, r, opts)
+	return r.c.all(ctx, r, opts, math.MaxInt)
 }
 
-// all yields all pairs of a scan, and ends after an error.
-func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions) iter.Seq2[Pair, error] {
+// all yields the pairs of a scan, and ends after an error. The caller wants the first limit pairs: no page is requested beyond them.
+func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel() // pages that are read ahead
-		for s := newScanner(c, r, opts); s.more(); {
-			page, err := s.next(ctx, maxPagePairs)
+		for s, left := newScanner(c, r, opts), limit; left > 0 && s.more(); {
+			page, err := s.next(ctx, left)
 			if err != nil {
 				yield(Pair{}, err)
 				return
 			}
+			left -= len(page)
 			for _, p := range page {
 				if !yield(p, nil) {
 					return

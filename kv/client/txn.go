@@ -35,6 +35,9 @@ type Txn struct {
 	core      *percolator.Transaction
 	stopBeats func() // nil: it has no locks yet
 	released  bool   // finish has released the locks, or does so in the background
+
+	pessimistic  bool // see RunOptions
+	readUnlocked bool // it has read keys without locking them, which Commit must not hide by locking them late
 }
 
 // Begin starts a transaction. It must be ended with Commit or Rollback.
@@ -48,15 +51,33 @@ func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 	return &Txn{c: c, core: core}, nil
 }
 
+// RunOptions say how RunWith deals with other transactions.
+type RunOptions struct {
+	// Pessimistic makes the transaction wait for others instead of conflicting with them, which suits keys that many clients
+	// write. Get and BatchGet call LockKeys first, as SQL's SELECT FOR UPDATE does, and Commit locks the keys that were only
+	// written. Scan, Iterate and GetCommitted lock nothing; after them, keys that were only written can still conflict.
+	Pessimistic bool
+	// Attempts is how often f runs at most; 0: until the context ends. After the last attempt the error is its conflict.
+	Attempts int
+}
+
 // Run runs f in a transaction and commits it. If that conflicts with another transaction, it begins again with a new one, until ctx
 // ends. So f may run several times, and should have no effect outside of the transaction. If f returns an error, the transaction is
 // rolled back; f must return the errors of the transaction, so that Run can begin again.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
+	return c.RunWith(ctx, RunOptions{}, f)
+}
+
+// RunWith is Run with options.
+func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) error) error {
+	if opts.Attempts < 0 {
+		return fmt.Errorf("run a transaction: %w: %d attempts", ErrRefused, opts.Attempts)
+	}
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
-		err := c.runOnce(ctx, f)
-		if err == nil || !isConflict(err) {
+		err := c.runOnce(ctx, opts, f)
+		if !IsConflict(err) || attempt+1 == opts.Attempts {
 			return err
 		}
 		if waitErr := (txnStores{c}).Wait(ctx, attempt); waitErr != nil {
@@ -65,20 +86,21 @@ func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	}
 }
 
-func (c *Client) runOnce(ctx context.Context, f func(*Txn) error) error {
+func (c *Client) runOnce(ctx context.Context, opts RunOptions, f func(*Txn) error) error {
 	t, err := c.Begin(ctx)
 	if err != nil {
 		return err
 	}
 	defer t.Rollback()
+	t.pessimistic = opts.Pessimistic
 	if err := f(t); err != nil {
 		return err
 	}
 	return t.Commit(ctx)
 }
 
-// isConflict reports whether a transaction has failed because of others, and may succeed when it begins again.
-func isConflict(err error) bool {
+// IsConflict reports whether a transaction has failed because of others, and may succeed when it begins again.
+func IsConflict(err error) bool {
 	if errors.Is(err, ErrUndetermined) { // it might commit twice
 		return false
 	}
@@ -93,7 +115,7 @@ func (t *Txn) StartTS() uint64 { return t.core.TS }
 func (t *Txn) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	values, err := t.core.BatchGet(ctx, [][]byte{key})
+	values, err := t.batchGet(ctx, [][]byte{key})
 	value, found = values[string(key)]
 	return value, found, err
 }
@@ -102,7 +124,7 @@ func (t *Txn) Get(ctx context.Context, key []byte) (value []byte, found bool, er
 func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	found, err := t.core.BatchGet(ctx, keys)
+	found, err := t.batchGet(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
@@ -113,11 +135,35 @@ func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	return values, nil
 }
 
+func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
+	if t.pessimistic {
+		if err := t.LockKeys(ctx, keys...); err != nil {
+			return nil, err
+		}
+	}
+	return t.core.BatchGet(ctx, keys)
+}
+
+// GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and the timestamp at which that value
+// was committed. The timestamp is 0 if the key has no value. Every Set changes it, even one of the same value, so it can serve as
+// the version in a compare-and-swap that spans two transactions.
+func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
+	ctx, cancel := withDeadline(ctx)
+	defer cancel()
+	t.readUnlocked = true
+	return t.core.GetCommitted(ctx, key)
+}
+
 // Set gives key a value when the transaction commits. Error: the transaction writes too much, or has ended.
 func (t *Txn) Set(key, value []byte) error { return t.core.Set(key, value) }
 
 // Delete removes key when the transaction commits.
 func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
+
+// LockAtCommit makes keys that the transaction has only read conflict as if it had written them: Commit fails if another
+// transaction has written or locked one of them since this one began. That prevents write skew. The call sends nothing and never
+// waits. It has no effect on a key of LockKeys, which must be read after that call. Errors: those of Set.
+func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. Then the
 // transaction sees the newest values of these keys, and can't conflict there. After an error, roll the transaction back.
@@ -135,10 +181,29 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 func (t *Txn) Commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
+	if t.pessimistic && !t.readUnlocked {
+		if err := t.lockWrites(ctx); err != nil {
+			t.Rollback()
+			return err
+		}
+	}
 	t.keepLocks()
 	_, err := t.core.Commit(ctx, t.Mode)
 	t.finish()
 	return err
+}
+
+// lockWrites locks the keys that the transaction has written.
+func (t *Txn) lockWrites(ctx context.Context) error {
+	changes, err := t.core.Changes(nil, nil)
+	if err != nil {
+		return err
+	}
+	keys := make([][]byte, len(changes))
+	for i, c := range changes {
+		keys[i] = c.Key
+	}
+	return t.LockKeys(ctx, keys...)
 }
 
 // Rollback ends the transaction without a change. After Commit it does nothing.

@@ -37,7 +37,7 @@ const latency = 10 * time.Millisecond
 // txnCluster is a testCluster whose stores have transactions.
 type txnCluster struct {
 	*testCluster
-	t       *testing.T
+	t       testingT
 	engine  engine.Engine
 	lastTS  uint64
 	allTS   int // timestamps that clients got
@@ -50,24 +50,26 @@ type txnCluster struct {
 // inVirtualTime runs a test with a cluster whose regions end at the keys bounds.
 func inVirtualTime(t *testing.T, bounds []string, test func(t *testing.T, cluster *txnCluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		var encoded []string
-		for _, b := range bounds {
-			encoded = append(encoded, string(mvcc.NewKey([]byte(b))))
-		}
-		e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
-		require.NoError(t, err)
-		cluster := &txnCluster{testCluster: newTestCluster(t, encoded...), t: t, engine: e, terms: map[uint64]uint64{}}
-		cluster.timestamps = cluster.allocate
-		for id := uint64(1); id <= 3; id++ {
-			s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: func(context.Context) (uint64, error) {
-				return cluster.timestamp(1), nil
-			}})
-			cluster.stop[storeAddr(id)]()
-			cluster.serve(t, storeAddr(id), func(g *grpc.Server) { s.Register(g) }, s.GRPCOptions()...)
-		}
-		test(t, cluster)
-	})
+	synctest.Test(t, func(t *testing.T) { test(t, newTxnCluster(t, bounds)) })
+}
+
+func newTxnCluster(t testingT, bounds []string) *txnCluster {
+	var encoded []string
+	for _, b := range bounds {
+		encoded = append(encoded, string(mvcc.NewKey([]byte(b))))
+	}
+	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
+	require.NoError(t, err)
+	cluster := &txnCluster{testCluster: newTestCluster(t, encoded...), t: t, engine: e, terms: map[uint64]uint64{}}
+	cluster.timestamps = cluster.allocate
+	for id := uint64(1); id <= 3; id++ {
+		s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: func(context.Context) (uint64, error) {
+			return cluster.timestamp(1), nil
+		}})
+		cluster.stop[storeAddr(id)]()
+		cluster.serve(t, storeAddr(id), func(g *grpc.Server) { s.Register(g) }, s.GRPCOptions()...)
+	}
+	return cluster
 }
 
 // timestamp allocates timestamps and returns the last one.

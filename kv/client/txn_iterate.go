@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"iter"
+	"math"
 	"slices"
 
 	"tinykv/kv/client/percolator"
@@ -16,18 +17,40 @@ import (
 // Iterate yields the pairs of a range of any size, and ends after an error. It doesn't see writes that the transaction makes
 // during the iteration.
 func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
-	lower, upper := opts.Start, opts.End
-	if opts.Reverse {
-		lower, upper = upper, lower
-	}
-	changes, err := t.core.Changes(lower, upper)
+	changes, err := t.beginScan(opts)
 	if err != nil {
 		return func(yield func(Pair, error) bool) { yield(Pair{}, err) }
 	}
-	if opts.Reverse {
-		slices.Reverse(changes)
+	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts, math.MaxInt))
+}
+
+// Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more than it needs. A negative limit
+// is an error.
+func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
+	ctx, cancel := withDeadline(ctx)
+	defer cancel()
+	changes, err := t.beginScan(opts)
+	if err != nil {
+		return nil, err
 	}
-	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts))
+	stored := limit
+	for _, c := range changes {
+		if !c.Found && stored < math.MaxInt { // a delete may hide a stored pair
+			stored++
+		}
+	}
+	return firstPairs(merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts, stored)), limit)
+}
+
+// beginScan returns the transaction's changes in a range, in the order of the scan.
+func (t *Txn) beginScan(opts ScanOptions) ([]percolator.Change, error) {
+	t.readUnlocked = true
+	if !opts.Reverse {
+		return t.core.Changes(opts.Start, opts.End)
+	}
+	changes, err := t.core.Changes(opts.End, opts.Start)
+	slices.Reverse(changes)
+	return changes, err
 }
 
 // merge yields the stored pairs with the changes. Both are in the order of the scan.

@@ -66,7 +66,7 @@ func toLock(l *kvrpcpb.LockInfo) mvcc.Lock {
 func toTxnPairs(messages []*kvrpcpb.KvPair) []txn.Pair {
 	pairs := make([]txn.Pair, len(messages))
 	for i, m := range messages {
-		pairs[i] = txn.Pair{Key: m.GetKey(), Value: nonNil(m.GetValue())}
+		pairs[i] = txn.Pair{Key: m.GetKey(), Value: nonNil(m.GetValue()), CommitTS: m.GetCommitTs()}
 		if m.GetError() != nil {
 			pairs[i] = txn.Pair{Key: m.GetKey(), Err: toTxnError(0, m.GetError())}
 		}

@@ -66,7 +66,7 @@ func nothing(response) error { return nil }
 func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
 	err = s.onKeys(ctx, fmt.Sprintf("get %s", describeKeys(keys)), read.TS, keys, func(keys [][]byte, kv *kvrpcpb.Context) request {
 		kv.ResolvedLocks, kv.CommittedLocks = read.Resolved, read.Committed
-		return kvBatchGet(&kvrpcpb.BatchGetRequest{Context: kv, Keys: keys, Version: read.TS})
+		return kvBatchGet(&kvrpcpb.BatchGetRequest{Context: kv, Keys: keys, Version: read.TS, NeedCommitTs: read.NeedCommitTS})
 	}, func(res response) error {
 		pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
 		return nil

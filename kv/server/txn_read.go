@@ -17,9 +17,14 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 	resp := &kvrpcpb.GetResponse{}
 	keys := [][]byte{req.GetKey()}
 	err := s.readAt(ctx, req.GetContext(), req.GetVersion(), keys, func(snap engine.Snapshot, read txn.Read) error {
-		value, found, err := txn.Get(snap, req.GetKey(), read)
-		resp.Value, resp.NotFound = value, !found
-		return err
+		read.NeedCommitTS = req.GetNeedCommitTs()
+		pairs, err := txn.BatchGet(snap, keys, read)
+		if len(pairs) == 0 {
+			resp.NotFound = true
+			return err
+		}
+		resp.Value, resp.CommitTs = pairs[0].Value, pairs[0].CommitTS
+		return pairs[0].Err
 	})
 	return resp, err
 }
@@ -28,6 +33,7 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (*kvrpcpb.BatchGetResponse, error) {
 	resp := &kvrpcpb.BatchGetResponse{}
 	err := s.readAt(ctx, req.GetContext(), req.GetVersion(), req.GetKeys(), func(snap engine.Snapshot, read txn.Read) error {
+		read.NeedCommitTS = req.GetNeedCommitTs()
 		pairs, err := txn.BatchGet(snap, req.GetKeys(), read)
 		resp.Pairs = versionsToWire(pairs)
 		return err
@@ -101,7 +107,7 @@ func (s *Server) readAt(
 func versionsToWire(pairs []txn.Pair) []*kvrpcpb.KvPair {
 	messages := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, pair := range pairs {
-		messages[i] = &kvrpcpb.KvPair{Key: pair.Key, Value: pair.Value}
+		messages[i] = &kvrpcpb.KvPair{Key: pair.Key, Value: pair.Value, CommitTs: pair.CommitTS}
 		var locked *txn.KeyIsLockedError
 		if errors.As(pair.Err, &locked) {
 			messages[i].Error = keyError(locked)

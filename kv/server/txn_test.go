@@ -431,3 +431,20 @@ func TestDeleteRangeRemovesAllVersions(t *testing.T) {
 	require.Len(t, scan.GetPairs(), 2)
 	assert.Equal(t, "c", string(scan.GetPairs()[1].GetKey()))
 }
+
+func TestReadsReturnCommitTimestampsOnRequest(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	srv.prewrite(10, "a", "b")
+	srv.commit(10, 15, "a")
+	for need, want := range map[bool]uint64{false: 0, true: 15} {
+		got, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Key: []byte("a"), Version: 20, NeedCommitTs: need})
+		require.NoError(t, err)
+		assert.Equal(t, want, got.GetCommitTs())
+	}
+	got, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{
+		Context: &kvrpcpb.Context{CommittedLocks: []uint64{10}}, Key: []byte("b"), Version: 20, NeedCommitTs: true,
+	})
+	require.NoError(t, err)
+	assert.NotNil(t, got.GetError().GetLocked(), "a lock has no commit timestamp, so the client must resolve it")
+}

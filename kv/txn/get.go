@@ -21,6 +21,9 @@ type Read struct {
 	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits below TS (isolation level
 	// "read committed").
 	IgnoreLocks bool
+
+	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say when it was committed.
+	NeedCommitTS bool
 }
 
 // Get returns the value of key, and whether there is one. An empty value is found, and is []byte{}. The value belongs to the
@@ -92,6 +95,7 @@ func valueOfLock(reader *mvcc.Reader, key []byte, lock *mvcc.Lock, read Read) (v
 type Pair struct {
 	Key, Value []byte
 	Err        error
+	CommitTS   uint64 // of the value, if the read has NeedCommitTS; otherwise 0
 }
 
 // BatchGet returns the pairs of those keys that have a value, in the order of keys. A locked key doesn't hide the others: it
@@ -100,13 +104,21 @@ type Pair struct {
 func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
+	if read.NeedCommitTS {
+		read.Committed = nil
+	}
 	var found result
 	for _, key := range keys {
 		value, exists, err := get(reader, key, read)
 		if err == nil && !exists {
 			continue
 		}
-		if err := found.add(Pair{Key: key, Value: value, Err: err}); err != nil {
+		pair := Pair{Key: key, Value: value, Err: err}
+		if err == nil && read.NeedCommitTS {
+			version, _, err := reader.Change(mvcc.NewKey(key), read.TS)
+			pair.CommitTS, pair.Err = version.CommitTS, err
+		}
+		if err := found.add(pair); err != nil {
 			return nil, err
 		}
 	}

@@ -886,7 +886,9 @@ type KvPair struct {
 	// The key.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The value. An empty value is valid.
-	Value         []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	// When the value was committed, if the request has need_commit_ts; otherwise 0.
+	CommitTs      uint64 `protobuf:"varint,4,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -940,6 +942,13 @@ func (x *KvPair) GetValue() []byte {
 		return x.Value
 	}
 	return nil
+}
+
+func (x *KvPair) GetCommitTs() uint64 {
+	if x != nil {
+		return x.CommitTs
+	}
+	return 0
 }
 
 // Reads one key.
@@ -2651,7 +2660,9 @@ type GetRequest struct {
 	// The key.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The reading transaction's start timestamp.
-	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Return commit timestamps with the values.
+	NeedCommitTs  bool `protobuf:"varint,4,opt,name=need_commit_ts,json=needCommitTs,proto3" json:"need_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2707,6 +2718,13 @@ func (x *GetRequest) GetVersion() uint64 {
 	return 0
 }
 
+func (x *GetRequest) GetNeedCommitTs() bool {
+	if x != nil {
+		return x.NeedCommitTs
+	}
+	return false
+}
+
 // The value of the key, if a version is visible.
 type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2717,7 +2735,9 @@ type GetResponse struct {
 	// The value, if not_found is false.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// No version of this key is visible. This distinguishes a missing key from an empty value.
-	NotFound      bool `protobuf:"varint,4,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
+	NotFound bool `protobuf:"varint,4,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
+	// When the value was committed, if the request has need_commit_ts; otherwise 0.
+	CommitTs      uint64 `protobuf:"varint,7,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2780,6 +2800,13 @@ func (x *GetResponse) GetNotFound() bool {
 	return false
 }
 
+func (x *GetResponse) GetCommitTs() uint64 {
+	if x != nil {
+		return x.CommitTs
+	}
+	return 0
+}
+
 // Reads many keys of one region at a version.
 type BatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2788,7 +2815,9 @@ type BatchGetRequest struct {
 	// The keys.
 	Keys [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	// The reading transaction's start timestamp.
-	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Return commit timestamps with the values.
+	NeedCommitTs  bool `protobuf:"varint,4,opt,name=need_commit_ts,json=needCommitTs,proto3" json:"need_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2842,6 +2871,13 @@ func (x *BatchGetRequest) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *BatchGetRequest) GetNeedCommitTs() bool {
+	if x != nil {
+		return x.NeedCommitTs
+	}
+	return false
 }
 
 // What was found.
@@ -7323,11 +7359,12 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x12\x10\x13J\x04\b\x13\x10\x14J\x04\b\x17\x10\x18J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1c\x10\x1dJ\x04\b \x10!J\x04\b!\x10\"J\x04\b\"\x10#J\x04\b\x04\x10\x05J\x04\b\x1a\x10\x1b\"@\n" +
 	"\bKeyRange\x12\x1b\n" +
 	"\tstart_key\x18\x01 \x01(\fR\bstartKey\x12\x17\n" +
-	"\aend_key\x18\x02 \x01(\fR\x06endKey\"Y\n" +
+	"\aend_key\x18\x02 \x01(\fR\x06endKey\"v\n" +
 	"\x06KvPair\x12'\n" +
 	"\x05error\x18\x01 \x01(\v2\x11.kvrpcpb.KeyErrorR\x05error\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"]\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\x12\x1b\n" +
+	"\tcommit_ts\x18\x04 \x01(\x04R\bcommitTs\"]\n" +
 	"\rRawGetRequest\x12*\n" +
 	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x0e\n" +
@@ -7443,21 +7480,24 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\bchecksum\x18\x03 \x01(\x04R\bchecksum\x12\x1b\n" +
 	"\ttotal_kvs\x18\x04 \x01(\x04R\btotalKvs\x12\x1f\n" +
 	"\vtotal_bytes\x18\x05 \x01(\x04R\n" +
-	"totalBytes\"d\n" +
+	"totalBytes\"\x8a\x01\n" +
 	"\n" +
 	"GetRequest\x12*\n" +
 	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xa8\x01\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12$\n" +
+	"\x0eneed_commit_ts\x18\x04 \x01(\bR\fneedCommitTs\"\xc5\x01\n" +
 	"\vGetResponse\x121\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x0e.errorpb.ErrorR\vregionError\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.kvrpcpb.KeyErrorR\x05error\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x1b\n" +
-	"\tnot_found\x18\x04 \x01(\bR\bnotFoundJ\x04\b\x06\x10\aJ\x04\b\x05\x10\x06\"k\n" +
+	"\tnot_found\x18\x04 \x01(\bR\bnotFound\x12\x1b\n" +
+	"\tcommit_ts\x18\a \x01(\x04R\bcommitTsJ\x04\b\x06\x10\aJ\x04\b\x05\x10\x06\"\x91\x01\n" +
 	"\x0fBatchGetRequest\x12*\n" +
 	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\fR\x04keys\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xa1\x01\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12$\n" +
+	"\x0eneed_commit_ts\x18\x04 \x01(\bR\fneedCommitTs\"\xa1\x01\n" +
 	"\x10BatchGetResponse\x121\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x0e.errorpb.ErrorR\vregionError\x12%\n" +
 	"\x05pairs\x18\x02 \x03(\v2\x0f.kvrpcpb.KvPairR\x05pairs\x12'\n" +

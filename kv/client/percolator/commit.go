@@ -69,6 +69,11 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 		return 0, t.failed
 	}
 	t.failed = ErrEnded
+	for key := range t.checked {
+		if _, known := t.changes[key]; !known {
+			t.changes[key] = Change{Key: []byte(key), op: txn.OpLock}
+		}
+	}
 	if len(t.changes) == 0 {
 		return 0, nil
 	}

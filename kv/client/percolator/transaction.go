@@ -24,6 +24,7 @@ type Transaction struct {
 
 	changes map[string]Change // by key
 	bytes   int               // of their keys and values
+	checked map[string]bool   // the keys of LockAtCommit
 
 	primary     atomic.Pointer[[]byte] // chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
 	forUpdateTS uint64                 // of the last LockKeys; 0: there was none
@@ -48,7 +49,7 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	if err != nil {
 		return nil, fmt.Errorf("begin a transaction: %w", err)
 	}
-	return &Transaction{Snapshot: Snapshot{cluster, startTS}, began: began, changes: map[string]Change{}}, nil
+	return &Transaction{Snapshot: Snapshot{cluster, startTS}, began: began, changes: map[string]Change{}, checked: map[string]bool{}}, nil
 }
 
 // BatchGet returns the values of those keys that have one. A key in t.changes is read from there, and only the others from the
@@ -94,6 +95,25 @@ func (t *Transaction) Set(key, value []byte) error {
 // Delete removes a key when the transaction commits. Errors: those of Set.
 func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
+}
+
+// LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their values as they are. Errors: those
+// of Set.
+func (t *Transaction) LockAtCommit(keys ...[]byte) error {
+	if t.failed != nil {
+		return t.failed
+	}
+	for _, key := range keys {
+		if t.checked[string(key)] {
+			continue
+		}
+		if err := checkSize(t.bytes + len(key)); err != nil {
+			return err
+		}
+		t.checked[string(key)] = true
+		t.bytes += len(key)
+	}
+	return nil
 }
 
 func checkSize(size int) error {

@@ -27,6 +27,14 @@ import (
 // protoDir is where our sources are, as seen from this package.
 const protoDir = "../../../../proto"
 
+// newer are the differences for need_commit_ts and commit_ts, which kvproto got after the version that this module's client needs.
+var newer = []string{
+	"kvrpcpb.GetRequest.need_commit_ts: the original has no field number 4",
+	"kvrpcpb.BatchGetRequest.need_commit_ts: the original has no field number 4",
+	"kvrpcpb.GetResponse.commit_ts: the original has no field number 7",
+	"kvrpcpb.KvPair.commit_ts: the original has no field number 4",
+}
+
 func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {
 	files := ourFiles(t)
 	for _, ours := range compile(t, files, nil) {
@@ -35,7 +43,9 @@ func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {
 			continue
 		}
 		for _, difference := range Compare(ours, theirs) {
-			t.Errorf("proto/%s: %s", ours.Path(), difference)
+			if !slices.Contains(newer, difference) {
+				t.Errorf("proto/%s: %s", ours.Path(), difference)
+			}
 		}
 	}
 }

@@ -1,0 +1,36 @@
+// Reads that also return when a value was committed.
+
+package percolator
+
+import (
+	"context"
+
+	"tinykv/kv/txn"
+)
+
+// GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if there is no value. Errors: those
+// of BatchGet.
+func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
+	if t.failed != nil {
+		return nil, 0, t.failed
+	}
+	reader := &commitTSReader{Cluster: t.Cluster}
+	values, err := Snapshot{reader, t.TS}.BatchGet(ctx, [][]byte{key})
+	return values[string(key)], reader.commitTS, err
+}
+
+// commitTSReader is a Cluster for reading one key. It asks for the commit timestamp, and keeps it.
+type commitTSReader struct {
+	Cluster
+	commitTS uint64
+}
+
+// BatchGet implements Cluster.
+func (r *commitTSReader) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
+	read.NeedCommitTS = true
+	pairs, err := r.Cluster.BatchGet(ctx, keys, read)
+	if len(pairs) > 0 {
+		r.commitTS = pairs[0].CommitTS
+	}
+	return pairs, err
+}

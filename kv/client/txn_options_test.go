@@ -1,0 +1,171 @@
+// What applications add to plain transactions: locks at the commit, commit timestamps, limits, and the options of RunWith.
+
+package client_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/proto/kvrpcpb"
+)
+
+func TestLockAtCommitPreventsWriteSkew(t *testing.T) {
+	for name, mode := range modes {
+		for _, withLockKeys := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/LockKeys=%v", name, withLockKeys), func(t *testing.T) {
+				inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+					c := cluster.connect(&link{})
+					put(t, c, "a", "old")
+					first, second := begin(t, c), begin(t, c)
+					first.Mode, second.Mode = mode, mode
+					require.NoError(t, first.LockAtCommit([]byte("a")))
+					assert.Equal(t, "old", get(t, first, "a"), "in the transaction")
+					require.NoError(t, set(first, "z", "first"))
+					require.NoError(t, first.Commit(t.Context()))
+					require.NoError(t, second.LockAtCommit([]byte("z")))
+					if withLockKeys {
+						require.NoError(t, second.LockKeys(t.Context(), []byte("a")))
+					}
+					require.NoError(t, set(second, "a", "second"))
+					err := second.Commit(t.Context())
+					assert.True(t, client.IsConflict(err), "wanted a conflict, got %v", err)
+					assert.Equal(t, "old", get(t, begin(t, c), "a"), "afterwards")
+				})
+			})
+		}
+	}
+}
+
+func TestLockAtCommitKeepsTheTransactionsWrite(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		txn := begin(t, c)
+		require.NoError(t, set(txn, "a", "1"))
+		require.NoError(t, txn.LockAtCommit([]byte("a")))
+		require.NoError(t, txn.Commit(t.Context()))
+		assert.Equal(t, "1", get(t, begin(t, c), "a"))
+		assert.ErrorIs(t, txn.LockAtCommit([]byte("a")), client.ErrTxnEnded)
+	})
+}
+
+func TestCommitTimestampIsThatOfTheLastWrite(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		commitTS := func(key string) uint64 {
+			_, ts, err := begin(t, c).GetCommitted(t.Context(), []byte(key))
+			require.NoError(t, err)
+			return ts
+		}
+		assert.Zero(t, commitTS("a"), "before the first write")
+
+		// The writer dies after committing its primary, so the reader meets a lock on z.
+		writer := begin(t, cluster.connect(&link{last: 3}))
+		writer.Mode = client.TwoPhase
+		require.NoError(t, set(writer, "a", "1", "z", "1"))
+		require.ErrorIs(t, writer.Commit(t.Context()), client.ErrUndetermined)
+		first := commitTS("a")
+		assert.Greater(t, first, writer.StartTS())
+		assert.Equal(t, first, commitTS("z"), "another key of the transaction")
+
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error { return txn.LockAtCommit([]byte("a")) }))
+		assert.Equal(t, first, commitTS("a"), "after a lock")
+		put(t, c, "a", "1")
+		assert.Greater(t, commitTS("a"), first, "after a write of the same value")
+		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error { return txn.Delete([]byte("a")) }))
+		assert.Zero(t, commitTS("a"), "after a delete")
+	})
+}
+
+func TestScanReturnsTheFirstPairsOfIterate(t *testing.T) {
+	inVirtualTime(t, []string{"e", "k"}, func(t *testing.T, cluster *txnCluster) {
+		c, random := cluster.connect(&link{}), rand.New(rand.NewPCG(1, 2))
+		key := func() []byte { return []byte{byte('a' + random.IntN(16))} }
+		for range 100 {
+			txn := begin(t, c)
+			for range 4 {
+				require.NoError(t, txn.Set(key(), key()))
+				require.NoError(t, txn.Delete(key()))
+			}
+			opts, limit := client.ScanOptions{Start: key(), Reverse: random.IntN(2) == 0}, random.IntN(6)
+			var want []client.Pair
+			for pair, err := range txn.Iterate(t.Context(), opts) {
+				require.NoError(t, err)
+				if len(want) < limit {
+					want = append(want, pair)
+				}
+			}
+			got, err := txn.Scan(t.Context(), opts, limit)
+			require.NoError(t, err)
+			require.Equal(t, want, got, "%+v, limit %d", opts, limit)
+			require.NoError(t, txn.Commit(t.Context()))
+		}
+	})
+}
+
+func TestScanRequestsNoMoreThanItsLimit(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		var limits []uint32
+		c := cluster.connect(&link{arrives: func(req any) bool {
+			if scan, ok := req.(*kvrpcpb.ScanRequest); ok {
+				limits = append(limits, scan.GetLimit())
+			}
+			return true
+		}})
+		put(t, c, "a", "1", "b", "2", "c", "3")
+		_, err := begin(t, c).Scan(t.Context(), client.ScanOptions{}, 2)
+		require.NoError(t, err)
+		assert.Equal(t, []uint32{2}, limits)
+	})
+}
+
+func TestRunWithStopsAfterItsAttempts(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c, attempts := cluster.connect(&link{}), 0
+		err := c.RunWith(t.Context(), client.RunOptions{Attempts: 3}, func(txn *client.Txn) error {
+			attempts++
+			put(t, c, "a", "other")
+			return set(txn, "a", "mine")
+		})
+		assert.True(t, client.IsConflict(err), "wanted a conflict, got %v", err)
+		assert.Equal(t, 3, attempts)
+	})
+}
+
+func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		var all sync.WaitGroup
+		for range 8 {
+			all.Go(func() {
+				assert.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true, Attempts: 1}, func(txn *client.Txn) error {
+					if err := increment(t, txn, "count"); err != nil {
+						return err
+					}
+					return set(txn, "written only", "1")
+				}))
+			})
+		}
+		all.Wait()
+		assert.Equal(t, "8", get(t, begin(t, c), "count"))
+	})
+}
+
+func TestPessimisticRunLosesNoUpdateOfAScannedKey(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		put(t, c, "a", "1")
+		err := c.RunWith(t.Context(), client.RunOptions{Pessimistic: true, Attempts: 1}, func(txn *client.Txn) error {
+			pairs, err := txn.Scan(t.Context(), client.ScanOptions{}, 1)
+			require.NoError(t, err)
+			put(t, c, "a", "other")
+			return set(txn, "a", string(pairs[0].Value)+" and mine")
+		})
+		assert.True(t, client.IsConflict(err), "wanted a conflict, got %v", err)
+	})
+}
