@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/labs/internal/browser"
+	"tinykv/kv/tools/browser"
 )
 
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)

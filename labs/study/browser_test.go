@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/labs/internal/browser"
+	"tinykv/kv/tools/browser"
 	"tinykv/labs/study/request"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/labs/internal/browser"
+	"tinykv/kv/tools/browser"
 )
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {

@@ -61,11 +61,13 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 	}
 }
 
-// isRoot reports whether dir is a module, of any name, that contains the graded tests.
+// isRoot reports whether dir is a module, of any name, that contains the course or is a workspace.
 func isRoot(dir string) bool {
-	_, noModule := os.Stat(filepath.Join(dir, "go.mod"))
-	_, noTests := os.Stat(filepath.Join(dir, "labs", "tests"))
-	return noModule == nil && noTests == nil
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	return has("go.mod") && (has("labs/tests") || has(Dir))
 }
 
 // open reads the record of the workspace at root.
