@@ -86,7 +86,7 @@ var directions = map[string][]string{
 	"kv/tools/browser":       {},
 	"kv/tools/shell":         {"kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
-	"kv/tools/play":          {"kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/node", "scheduler/server"},
+	"kv/tools/play":          {"kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
 	"kv/tools/play/page":     {"kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
 	"kv":                     {"kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
 

@@ -249,6 +249,51 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	c.assertNoDirectory()
 }
 
+// The lines are those that people type, and that the buttons of the page send.
+func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c := newCommand(t, "play")
+	c.Stderr = &c.out
+	c.start()
+	do := func(format string, args ...any) string {
+		t.Helper()
+		return c.do(fmt.Sprintf(format, args...), `^(.*)\n`)[0]
+	}
+	// change runs a command, and checks the stores and the leader of region 1 when the command has returned.
+	change := func(line, stores, leader string) {
+		t.Helper()
+		require.Equal(t, "OK", do("%s", line), line)
+		row := c.do("region a", `^REGION.*\n.*/\d+ +(.*\S)  +(\S+)\n`)
+		require.Equal(t, stores, row[0], line)
+		require.Regexp(t, leader, row[1], line)
+	}
+	require.Equal(t, "OK", do("put z 1"))
+	added := c.do("add-store", `^store (\d+)\n`)[0]
+	change("transfer 1 2", "1 2 3", "2")
+	change("add-peer 1 "+added, "1 2 3 "+added, ".")
+	change("leader "+added, "1 2 3 "+added, added)
+	change("remove-peer 1 "+added, "1 2 3", "^[123]$")
+	change("transfer 1 3", "1 2 3", "3")
+	change("move 1 3 "+added, "1 2 "+added, ".")
+
+	assert.Contains(t, do("move 1 3 2"), "no replica on store 3")
+	assert.Contains(t, do("move 1 1 2"), "has none yet")
+	assert.Contains(t, do("add-peer 1 999"), "a store that is up")
+	assert.Contains(t, do("transfer 1 3"), "no replica on store 3")
+	assert.Contains(t, do("transfer 999 1"), "no region 999")
+	assert.Contains(t, do("merge 1 1"), "not neighbours")
+
+	created := c.do("split m", `^new regions: (\d+)\n`)[0]
+	require.Equal(t, "OK", do("move %s 1 3", created))
+	change("merge 1 "+created, "2 3 "+added, ".")
+	assert.Equal(t, "1", do("get z"))
+	assert.Contains(t, do("check %s", created), "all replicas have the checksum")
+	assert.Equal(t, "OK", do("drain 1"))
+	assert.Equal(t, "OK", do("undrain 1"))
+	c.press("quit\n")
+	_ = c.Wait() // the status is 1, because some lines have failed
+}
+
 func TestStoresEndWithAKilledPlay(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")

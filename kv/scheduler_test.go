@@ -22,23 +22,26 @@ func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCluster(t, slowTicks)
 	kv := connect(t, c.SchedulerAddr())
+	putAndGet := func(value string) {
+		require.NoError(t, kv.Put(step(t), []byte("k"), []byte(value)))
+		got, _, err := kv.Get(step(t), []byte("k"))
+		require.NoError(t, err)
+		assert.Equal(t, value, string(got))
+	}
 	putOnEachLeader := func(value string) {
 		for _, id := range c.Stores() {
 			require.NoError(t, c.TransferLeader(step(t), id))
-			require.NoError(t, kv.Put(step(t), fmt.Append(nil, id), []byte(value)))
-			got, _, err := kv.Get(step(t), fmt.Append(nil, id))
-			require.NoError(t, err)
-			assert.Equal(t, value, string(got))
+			putAndGet(fmt.Sprint(value, id))
 		}
 	}
 	putOnEachLeader("with the scheduler") // the client learns the address of each store
 	require.NoError(t, c.StopScheduler())
-	putOnEachLeader("without it")
+	putAndGet("without it")
 	dead := leader(t, c)
 	require.NoError(t, c.Kill(dead))
 	_, _, err := kv.Get(step(t), []byte("k")) // a write would be undetermined if the client had not noticed yet
 	require.NoError(t, err)
-	require.NoError(t, kv.Put(step(t), []byte("k"), []byte("v")))
+	putAndGet("with another leader")
 	require.NoError(t, c.StartScheduler())
 	require.NoError(t, c.Restart(step(t), dead))
 	putOnEachLeader("with it again")

@@ -17,7 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
+	scheduler "tinykv/scheduler/client"
 )
 
 var snapshotMiB = flag.Int("mib", 0, "size of the snapshot of TestSnapshotMemory, in MiB; 0 skips it")
@@ -47,17 +49,16 @@ func TestSnapshotMemory(t *testing.T) {
 	receiver, err := c.AddStore(step(t))
 	require.NoError(t, err)
 
+	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
+	require.NoError(t, err)
+	defer pd.Close()
 	before := map[uint64]float64{}
 	for _, id := range []uint64{sender, receiver} {
 		require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0)) // forgets the peak
 		before[id] = memory(t, pid(t, c, id), "VmRSS")
 	}
 	begun := time.Now()
-	require.NoError(t, c.Command(step(t), sender, "/peers/add", receiver))
-	require.Eventually(t, func() bool {
-		status, err := c.Status(t.Context(), receiver)
-		return err == nil && len(status.Regions) == 1 && !status.Regions[0].Installing && status.Regions[0].Applied > 0
-	}, 3*stepLimit, 10*time.Millisecond)
+	require.NoError(t, admin.Regions{Scheduler: pd}.AddPeer(step(t), 1, receiver))
 	t.Logf("a snapshot of %d MiB took %v", *snapshotMiB, time.Since(begun).Round(time.Millisecond))
 	for id, rss := range before {
 		peak := memory(t, pid(t, c, id), "VmHWM")

@@ -4,7 +4,6 @@ package node
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"tinykv/kv/tools/admin"
 	"tinykv/proto/storepb"
 )
 
@@ -38,28 +38,10 @@ func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 	return nodes
 }
 
-// post sends a command to a status address, and returns the status code.
-func post(t *testing.T, n *Node, path string) int {
+// transferLeader makes a node the leader of the first region.
+func transferLeader(t *testing.T, to *Node) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(step(t), http.MethodPost, "http://"+n.StatusAddr()+path, nil)
-	require.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	resp.Body.Close()
-	return resp.StatusCode
-}
-
-// transferLeader makes a node the leader.
-func transferLeader(t *testing.T, nodes []*Node, to *Node) {
-	t.Helper()
-	require.Eventually(t, func() bool {
-		for _, n := range nodes {
-			if statusOf(t, n).Regions[0].LeaderStore == n.StoreID() {
-				post(t, n, fmt.Sprint("/leader?store=", to.StoreID()))
-			}
-		}
-		return statusOf(t, to).Regions[0].LeaderStore == to.StoreID()
-	}, stepLimit, 20*time.Millisecond)
+	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}.TransferLeader(step(t), 1, to.StoreID()))
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
@@ -68,7 +50,7 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	for i := range 50 {
 		put(t, kv, fmt.Sprint(i), fmt.Sprint(i))
 	}
-	transferLeader(t, nodes, nodes[0])
+	transferLeader(t, nodes[0])
 	require.NoError(t, nodes[2].Close(step(t)))
 	require.NoError(t, os.RemoveAll(nodes[2].cfg.DataDir))
 
@@ -91,7 +73,7 @@ func TestLostStoreIsReplaced(t *testing.T) {
 
 func TestPeerThatWasRemovedWhileOfflineIsDestroyed(t *testing.T) {
 	nodes := startCluster(t, 3)
-	transferLeader(t, nodes, nodes[0])
+	transferLeader(t, nodes[0])
 	offline := nodes[2]
 	require.NoError(t, offline.Close(step(t)))
 	cfg := offline.cfg
@@ -102,22 +84,6 @@ func TestPeerThatWasRemovedWhileOfflineIsDestroyed(t *testing.T) {
 
 	back := start(t, offline.cfg)
 	assert.Eventually(t, func() bool { return len(statusOf(t, back).Regions) == 0 }, stepLimit, 20*time.Millisecond)
-}
-
-func TestImpossibleCommandsAreRefused(t *testing.T) {
-	n := startCluster(t, 1)[0]
-	for path, want := range map[string]int{
-		"/peers/add":            http.StatusBadRequest,
-		"/peers/add?store=x":    http.StatusBadRequest,
-		"/peers/add?store=99":   http.StatusConflict, // no such store
-		"/peers/add?store=1":    http.StatusOK,       // it has a replica already
-		"/peers/remove?store=1": http.StatusConflict, // the leader
-		"/peers/remove?store=9": http.StatusOK,
-		"/leader?store=9":       http.StatusConflict,
-		"/faults/cut?store=2":   http.StatusNotFound, // without Config.Faults
-	} {
-		assert.Equal(t, want, post(t, n, path), path)
-	}
 }
 
 func TestDamagedLogSaysHowToReplaceTheStore(t *testing.T) {
@@ -150,7 +116,7 @@ func counter(t *testing.T, n *Node, name string) float64 {
 func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 	nodes := startCluster(t, 3)
 	n := nodes[1]
-	transferLeader(t, nodes, nodes[0])
+	transferLeader(t, nodes[0])
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()

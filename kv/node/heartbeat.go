@@ -77,7 +77,6 @@ func (m *membership) sendHeartbeats(ctx context.Context, s storage) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-m.learnersChanged:
 		case <-ticker.C:
 		}
 	}
@@ -131,8 +130,8 @@ func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
 // sendRegion reports a region, unless the last heartbeat is recent and nothing has changed. It returns the last heartbeat of the
 // region.
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
-	last, pending := h.regions[v.Region.ID], append(h.pendingLearners(v), v.Pending...)
-	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(pending), down: len(v.Down), sent: last.sent}
+	last := h.regions[v.Region.ID]
+	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(v.Pending), down: len(v.Down), sent: last.sent}
 	if v.Joint != nil || v.Role(v.Peer.ID) == replica.Learner {
 		return last, nil // a joint change ends by itself, and until then the region could execute no order
 	}
@@ -145,7 +144,7 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 	}
 	err = h.stream.Send(ctx, client.RegionInfo{
 		Region: v.Region, Leader: v.Peer, Term: v.Term, ApproximateSize: size.bytes, ApproximateKeys: size.keys,
-		Learners: v.Learners, Pending: pending, Down: v.Down, Flow: h.storage.regionFlow(v),
+		Learners: v.Learners, Pending: v.Pending, Down: v.Down, Flow: h.storage.regionFlow(v),
 	})
 	next.sent = time.Now()
 	return next, err

@@ -15,13 +15,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/node/datadir"
 	"tinykv/kv/region"
 	"tinykv/kv/sys/security"
+	"tinykv/kv/tools/admin"
 	"tinykv/scheduler/client"
 )
 
@@ -54,9 +54,6 @@ type membership struct {
 	safePoint  uint64     // when the store started
 	registered bool       // the scheduler may know the store
 
-	caughtUp        atomic.Pointer[map[uint64]bool] // learners that have the data, by peer
-	learnersChanged chan struct{}                   // has capacity 1: caughtUp has changed
-
 	mu        sync.Mutex // guards addresses
 	addresses map[uint64]string
 }
@@ -69,13 +66,12 @@ func (n *Node) newMembership(kind string, data engine.Engine) (*membership, erro
 	n.onClose(func(context.Context) error { return pd.Close() })
 	m := &membership{
 		scheduler: pd, tls: n.cfg.TLS, dir: n.dir, data: data, log: n.cfg.Logger,
-		self:            client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
-		learnersChanged: make(chan struct{}, 1), addresses: map[uint64]string{},
+		self:      client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
+		addresses: map[uint64]string{},
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.cfg.Labels)) {
 		m.self.Labels = append(m.self.Labels, client.Label{Key: key, Value: n.cfg.Labels[key]})
 	}
-	m.caughtUp.Store(&map[uint64]bool{})
 	return m, nil
 }
 
@@ -116,10 +112,14 @@ func (m *membership) join(ctx context.Context) (created bool, err error) {
 // has changed its address.
 func (m *membership) checkUnique(ctx context.Context) error {
 	self := m.store()
-	if old, err := m.scheduler.Store(ctx, self.ID); err != nil || old.Store.StatusAddress == self.StatusAddress {
+	old, err := m.scheduler.Store(ctx, self.ID)
+	if err != nil || old.Store.StatusAddress == self.StatusAddress {
 		return nil // the store is new, or at its old address
 	}
-	if other := m.storeStatus(ctx, self.ID); other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	other, err := admin.StoreStatus(ctx, m.tls, old.Store.StatusAddress)
+	if err == nil && other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
 		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir", self.ID, other.Store)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/soheilhy/cmux"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -26,6 +27,7 @@ import (
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/balance"
 	schedulerclient "tinykv/scheduler/client"
+	"tinykv/scheduler/httpapi"
 	scheduler "tinykv/scheduler/server"
 )
 
@@ -80,7 +82,11 @@ func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, 
 	require.NoError(t, err)
 	s, err := scheduler.New(step(t), scheduler.Options{Member: scheduler.NewMemory("http://" + lis.Addr().String()), Balance: opts})
 	require.NoError(t, err)
-	go func() { _ = s.Serve(lis) }()
+	port := cmux.New(lis)
+	forGRPC, forHTTP := port.Match(cmux.HTTP2()), port.Match(cmux.Any())
+	go func() { _ = port.Serve() }()
+	go func() { _ = s.Serve(forGRPC) }()
+	go func() { _ = http.Serve(forHTTP, httpapi.New(s, http.DefaultTransport)) }()
 	t.Cleanup(func() { s.Close(step(t)) })
 	return s, lis.Addr().String()
 }

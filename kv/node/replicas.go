@@ -7,41 +7,22 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )
 
-const (
-	learnerInterval = 100 * time.Millisecond // between two checks whether a learner has the data
-	silentInterval  = 3 * time.Second        // between two requests to the scheduler about peers without a leader
-)
+// silentInterval is the time between two requests to the scheduler about peers without a leader.
+const silentInterval = 3 * time.Second
 
-// execute implements storage. A leader that has hibernated doesn't know at once which voters respond, so execute retries on
-// replica.ErrNoQuorum.
+// execute implements storage. Nothing else in this package changes members or leaders, or merges regions. It tries once: the
+// scheduler repeats an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
-	for {
-		err := s.executeOnce(ctx, o)
-		if !errors.Is(err, replica.ErrNoQuorum) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(learnerInterval):
-		}
-	}
-}
-
-func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
 	v := findView(s.Views(), o.RegionID)
 	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
 		return nil // the scheduler learns of the change from a heartbeat
@@ -51,9 +32,6 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 	case client.AddLearner:
 		return s.ChangePeer(ctx, rc, raft.ConfChangeAddLearner, o.Peer)
 	case client.Promote:
-		if s.isMoving(o.RegionID) {
-			return errMoving
-		}
 		if o.Demote != (region.Peer{}) {
 			return s.ReplaceVoter(ctx, rc, o.Demote, o.Peer)
 		}
@@ -67,74 +45,6 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 	default:
 		return fmt.Errorf("unknown order %v", o)
 	}
-}
-
-// watchLearners polls the learners of the regions that this store leads, until ctx ends. A learner has caught up when it reaches
-// the leader's applied index. The next heartbeat reports that, and the scheduler promotes the learner.
-func (s *replicatedStore) watchLearners(ctx context.Context) {
-	for {
-		changed := s.Changed()
-		old, caughtUp := *s.membership.caughtUp.Load(), map[uint64]bool{}
-		asked, pause := map[uint64]admin.Status{}, time.Minute
-		for _, v := range s.Views() {
-			for _, p := range v.Region.Peers {
-				if !v.Leads() || !slices.Contains(v.Learners, p.ID) {
-					continue
-				}
-				pause = learnerInterval
-				status, known := asked[p.StoreID]
-				if !known && !old[p.ID] {
-					status = s.membership.storeStatus(ctx, p.StoreID)
-					asked[p.StoreID] = status
-				}
-				if old[p.ID] || status.HasApplied(v.Region.ID, v.Applied.Index) {
-					caughtUp[p.ID] = true
-				}
-			}
-		}
-		if !maps.Equal(old, caughtUp) {
-			s.membership.caughtUp.Store(&caughtUp)
-			select {
-			case s.membership.learnersChanged <- struct{}{}:
-			default: // a heartbeat is due already
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		case <-time.After(pause):
-		}
-	}
-}
-
-// pendingLearners returns the learners of a region that don't have the data yet.
-func (m *membership) pendingLearners(v *replica.View) (ids []uint64) {
-	for _, id := range v.Learners {
-		if !(*m.caughtUp.Load())[id] {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
-// storeStatus returns the status of a store; the zero value if it does not respond.
-func (m *membership) storeStatus(ctx context.Context, storeID uint64) (status admin.Status) {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
-	defer cancel()
-	if info, err := m.scheduler.Store(ctx, storeID); err == nil {
-		status, _ = admin.StoreStatus(ctx, m.tls, info.Store.StatusAddress)
-	}
-	return status
-}
-
-// addLearner gives a region a learner on a store.
-func (s *replicatedStore) addLearner(ctx context.Context, v *replica.View, storeID uint64) error {
-	id, err := s.membership.scheduler.AllocID(ctx)
-	if err != nil {
-		return err
-	}
-	return s.ChangePeer(ctx, s.Context(v), raft.ConfChangeAddLearner, region.Peer{ID: id, StoreID: storeID})
 }
 
 // removeForgottenPeers asks the scheduler about regions whose peers on this store have long had no leader, until ctx ends. Such

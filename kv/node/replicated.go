@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,7 +43,6 @@ type replicatedStore struct {
 	sizes      *regionSizes
 	windows    atomic.Pointer[windows]
 	faults     bool
-	moves      sync.Map // region id -> the time of the last request to move a replica
 }
 
 func (n *Node) openReplicated(ctx context.Context) (storage, error) {
@@ -104,7 +102,6 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
-	n.goUntilClosed(s.watchLearners)
 	n.goUntilClosed(s.removeForgottenPeers)
 	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })
 	n.goUntilClosed(func(ctx context.Context) { s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS) })
@@ -163,7 +160,7 @@ func (s *replicatedStore) regionSize(r region.Region) (regionSize, error) { retu
 
 func (s *replicatedStore) register(g *grpc.Server, page *http.ServeMux) {
 	s.transport.Register(g)
-	s.registerAdmin(page)
+	s.registerDiagnostics(page)
 }
 
 // stop implements storage. Leadership is handed over first, so the transport closes last.

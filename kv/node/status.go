@@ -6,7 +6,7 @@
 //	/status        admin.Status, as JSON
 //	/config        what TiKV's tools ask a store for, as JSON
 //
-// A store of a cluster also takes commands there: see admin.go.
+// A store of a cluster has more paths: see diagnostics.go.
 
 package node
 

@@ -189,7 +189,8 @@ func (s *RaftStore) report(e store.Event) { _ = s.queue.add(queued{event: e}) }
 // Views returns the newest view of each region, in the order of the region ids. The caller must not change them.
 func (s *RaftStore) Views() []replica.View { return s.views.all() }
 
-// Changed returns a channel that is closed when a leader, an epoch or the list of regions changes.
+// Changed returns a channel that is closed when the list of regions changes, or a region's leader, epoch, or number of
+// learners, pending peers or down peers.
 func (s *RaftStore) Changed() <-chan struct{} { return *s.views.changed.Load() }
 
 // Close transfers the leaderships of this store to other stores, if they accept them soon. Then it answers all requests, and

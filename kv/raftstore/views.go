@@ -88,7 +88,7 @@ func (v *views) publish(published []replica.View) {
 		}
 		old := c.view.Swap(view)
 		changed = changed || old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch ||
-			len(old.Learners) != len(view.Learners)
+			len(old.Learners) != len(view.Learners) || len(old.Pending) != len(view.Pending) || len(old.Down) != len(view.Down)
 	}
 	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {

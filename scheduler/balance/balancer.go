@@ -17,8 +17,11 @@ const (
 	disconnectedAfter = 20 * time.Second
 	// patrolRegions is how many regions one patrol looks at.
 	patrolRegions = 1000
-	// handsOff is how long a region is left alone after someone else has changed its leader or its members: they may not have finished.
+	// handsOff is how long a region is left alone after a change that no patrol has chosen. An administrator's change is meant to last.
+	// After an election, the store of the old leader may be dead, and not yet count as disconnected.
 	handsOff = time.Minute
+	// firstRepeat is the time after which an order without a result is first sent again.
+	firstRepeat = 100 * time.Millisecond
 )
 
 // Options of a Balancer, with PD's names in parentheses.
@@ -188,8 +191,8 @@ func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	return !b.IsPaused(now) && (s.changed == 0 || now-s.changed >= handsOff.Milliseconds())
 }
 
-// Order returns what the leader of a region has to do now, or false. Call it after each heartbeat of the region. The order is for the epoch
-// that the heartbeat had.
+// Order returns what the leader of a region has to do now, or false. Call it after each heartbeat of the region, and for the regions
+// of Overdue. The order is for the epoch of the last heartbeat.
 func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, bool) {
 	o := b.running[regionID]
 	if o == nil {
@@ -208,7 +211,26 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		return Step{}, false
 	}
 	step := o.Steps[0]
-	return step, !step.changed(&r) && b.isSafe(c, &r, step, now)
+	if step.changed(&r) || !b.isSafe(c, &r, step, now) {
+		o.repeat = 0
+		return step, false
+	}
+	o.ordered = cmp.Or(o.ordered, now)
+	o.repeat = now + max(firstRepeat.Milliseconds(), now-o.ordered)
+	return step, true
+}
+
+// Overdue returns the regions whose last order should have had a result by now, ascending. The order may be lost, or the leader could
+// not execute it yet, and the next heartbeat may be ten seconds away. The pause doubles with each repetition, because a transfer to a
+// dead store stops the region's writes for an election timeout.
+func (b *Balancer) Overdue(now int64) (regions []uint64) {
+	for id, o := range b.running {
+		if o.repeat != 0 && now >= o.repeat {
+			regions = append(regions, id)
+		}
+	}
+	slices.Sort(regions)
+	return regions
 }
 
 // isSafe reports whether the voters that respond and have the data are a majority after the step (B1), and whether the next voter or

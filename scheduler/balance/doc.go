@@ -1,7 +1,7 @@
 // Package balance decides where the replicas and the leaders of regions belong, from the scheduler's view of the cluster.
 //
 // A patrol looks at regions in turn. If the placement of a region can be better, the region gets an operator: a few steps, which its leader
-// executes one by one. The scheduler sends a step in response to a heartbeat of the region:
+// executes one by one. The scheduler sends a step in response to a heartbeat of the region, and repeats it until it has a result:
 //
 //	            Patrol                        Order, at each heartbeat
 //	cluster ─────────────► operator ─────────────────────────────────────► leader of the region
@@ -33,8 +33,8 @@
 // A learner that remains when an operator ends, as after a restart of the scheduler, is promoted; then the region has a replica too many, and
 // the worst one is removed. So operators need not be durable.
 //
-// People can move replicas and leaders by hand. For a minute after such a change, the region only gets replicas that it lacks. Otherwise the
-// balancer could undo the first step of a move before the second.
+// People move replicas and leaders by operators, too (manual.go); stores take orders from nowhere else. For a minute after such a
+// change, the region only gets replicas that it lacks. Otherwise the next patrol could undo the change.
 //
 // Clients can ask to scatter a group of regions. The balancer then spreads that group evenly over the stores.
 //

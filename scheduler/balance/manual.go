@@ -1,11 +1,12 @@
 // What administrators order: single operators, and pauses. These operators take only safe steps, as all others do (B1). A method that
-// starts one returns it, or returns cluster.ErrInvalid and changes nothing.
+// starts one returns it, or changes nothing and returns an error: ErrNotNow, or cluster.ErrInvalid if a retry is pointless.
 
 package balance
 
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -14,39 +15,56 @@ import (
 
 const manualReason = "ordered by an administrator"
 
-// MoveLeader transfers the leadership of a region to a store.
+// ErrNotNow : the region is changing, or a replica or store is not healthy. The same request may succeed later.
+var ErrNotNow = errors.New("not possible now")
+
+// MoveLeader transfers the leadership of a region to a store. It starts no operator if that store leads already.
 func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil || r.Leader.StoreID == to {
 		return nil, err
 	}
 	all := b.survey(c, now)
-	if !slices.Contains(all.successors(r), all.get(to)) {
-		return nil, invalid("store %d can't lead region %d: use a store with a healthy voter, that no leader policy excludes", to, regionID)
+	switch target := all.get(to); {
+	case !slices.Contains(all.peersOf(r), target):
+		return nil, noReplica(regionID, to)
+	case target.lost || target.policy < all.get(r.Leader.StoreID).policy:
+		return nil, invalid("store %d can't lead region %d: use a store that is up, and that no leader policy excludes", to, regionID)
+	case !slices.Contains(all.successors(r), target):
+		return nil, notNow("store %d can't lead region %d: it needs a healthy voter, and a leader that responds", to, regionID)
 	}
 	return b.startManual(c, all, r, transfer(r, manualReason, all.get(to)), now)
 }
 
 // MoveReplica adds a replica on the store to, and then removes the replica on the store from. One of the two may be 0, for none.
+// If the store to has a learner already, the operator promotes that.
 func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil {
 		return nil, err
 	}
-	if from == 0 && to == 0 {
-		return nil, invalid("name a store")
+	if from == to {
+		return nil, invalid("name a store, or two different ones")
 	}
 	all := b.survey(c, now)
 	var source, target *store
 	if from != 0 {
 		if source = all.get(from); !slices.Contains(all.peersOf(r), source) {
-			return nil, invalid("region %d has no replica on store %d: use one of its stores", regionID, from)
+			return nil, noReplica(regionID, from)
 		}
 	}
+	added, has := r.Region.PeerOn(to)
 	if to != 0 {
-		if target = all.get(to); !target.accepts || slices.Contains(all.peersOf(r), target) {
-			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, has space, and has none yet", to, regionID)
+		_, unknown := c.Store(to)
+		switch target = all.get(to); {
+		case unknown != nil || target.lost || has && !slices.Contains(r.Learners, added.ID):
+			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet", to, regionID)
+		case !target.accepts:
+			return nil, notNow("store %d can't take a replica: it is disconnected, busy, or has less than %d GiB free", to, minAvailable>>30)
 		}
+	}
+	if from == r.Leader.StoreID && slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID }) {
+		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first", regionID)
 	}
 	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
 }
@@ -63,8 +81,9 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 	}
 	all := b.survey(c, now)
 	steps := all.mergeSteps(r, target)
-	if steps == nil || !all.isHealthy(r) || !all.isHealthy(target) {
-		return nil, invalid("regions %d and %d need healthy replicas on the same stores: move or repair them first", sourceID, targetID)
+	if steps == nil || b.isBusy(targetID) || !all.isHealthy(r) || !all.isHealthy(target) {
+		return nil, notNow("regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
+			sourceID, targetID, all.replicas)
 	}
 	return b.startManual(c, all, r, &Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}, now)
 }
@@ -89,23 +108,29 @@ func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
 // IsPaused reports whether a pause lasts.
 func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 
-// idleRegion returns a region that can get an operator.
+// idleRegion returns a region that can get an administrator's operator. That replaces a running operator only while this waits for a
+// learner, which takes minutes if the learner's store is dead. Other steps end soon.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
-	switch {
+	switch o := b.running[id]; {
 	case !known:
 		return nil, invalid("region %d is unknown: correct the id", id)
-	case r.Term == 0 || len(r.Learners) > 0 || b.isBusy(id):
-		return nil, invalid("region %d is changing: try again later, or cancel its operator", id)
+	case r.Term == 0:
+		return nil, notNow("no leader has reported region %d yet", id)
+	case b.targets[id] != 0 || o != nil && (o.Steps[0].Kind != AddLearner || !o.Steps[0].changed(&r)):
+		return nil, notNow("region %d is changing: wait, or cancel its operator", id)
 	}
 	return &r, nil
 }
 
 func (b *Balancer) startManual(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64) ([]Operator, error) {
 	// The steps after a new replica depend on it. Order checks them when their turn comes.
-	isSafe := func(s Step) bool { return b.isSafe(c, r, s, now) }
+	isSafe := func(s Step) bool { return s.changed(r) || b.isSafe(c, r, s, now) }
 	if o == nil || !isSafe(o.Steps[0]) || o.Steps[0].Kind != AddLearner && !isSafe(o.Steps[len(o.Steps)-1]) {
-		return nil, invalid("region %d would have no majority of healthy replicas: repair it first", r.Region.ID)
+		return nil, notNow("region %d would have no majority of healthy replicas: repair it first", r.Region.ID)
+	}
+	if replaced := b.running[r.Region.ID]; replaced != nil {
+		delete(b.targets, replaced.Target.ID)
 	}
 	b.leaveAlone(r.Region.ID, now)
 	return b.start(nil, all, r, o, now), nil
@@ -120,4 +145,12 @@ func (b *Balancer) leaveAlone(regionID uint64, now int64) {
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", cluster.ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+func noReplica(regionID, storeID uint64) error {
+	return invalid("region %d has no replica on store %d: use one of its stores", regionID, storeID)
+}
+
+func notNow(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrNotNow, fmt.Sprintf(format, args...))
 }

@@ -48,6 +48,8 @@ type Operator struct {
 	version  uint64 // of the region's epoch
 	confVer  uint64 // of the region's epoch, before the first step changes it
 	deadline int64  // of the first step
+	ordered  int64  // when the first step was first ordered; 0: not yet
+	repeat   int64  // when to order it again; 0: only after a heartbeat
 }
 
 // limit is the time for a step. A learner may wait for a large snapshot. A transfer succeeds at once, unless its target doesn't
@@ -102,7 +104,7 @@ func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
 		if o.Steps[0].changed(r) {
 			o.confVer--
 		}
-		o.deadline = now + o.Steps[0].limit().Milliseconds()
+		o.deadline, o.ordered = now+o.Steps[0].limit().Milliseconds(), 0
 	}
 	return len(o.Steps) > 0 && (o.Steps[0].Kind != Remove || o.Steps[0].Store != r.Leader.StoreID)
 }

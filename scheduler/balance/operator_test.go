@@ -113,3 +113,68 @@ func TestLearnerOnARemovedStoreGetsNoVote(t *testing.T) {
 	step, ordered := s.Balancer.Order(s.View, id, s.Now)
 	assert.False(t, ordered, "%v", step)
 }
+
+func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {
+	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
+	s.AddRegions(1, 3)
+	r := s.Regions()[0]
+	_, err := s.Balancer.MoveLeader(s.View, r.Region.ID, r.Region.Peers[1].StoreID, s.Now)
+	require.NoError(t, err)
+	_, ordered := s.Balancer.Order(s.View, r.Region.ID, s.Now)
+	require.True(t, ordered)
+	var repeated []int64
+	for after := int64(0); after < 20_000; after += 100 {
+		for _, id := range s.Balancer.Overdue(s.Now + after) {
+			if _, ordered := s.Balancer.Order(s.View, id, s.Now+after); ordered {
+				repeated = append(repeated, after)
+			}
+		}
+	}
+	assert.Equal(t, []int64{100, 200, 400, 800, 1600, 3200, 6400}, repeated)
+}
+
+func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
+	s := moving(t)
+	id := s.Regions()[0].Region.ID
+	_, err := s.Balancer.MoveReplica(s.View, id, s.Regions()[0].Region.Peers[3].StoreID, 0, s.Now)
+	require.NoError(t, err)
+	s.CarryOut()
+	assert.Empty(t, s.Regions()[0].Learners)
+	assert.Len(t, s.Regions()[0].Region.Peers, 3)
+}
+
+// Random requests arrive between the steps of other operators. The simulation checks each order, and that the cluster comes to rest.
+func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
+	accepted := map[int]int{}
+	for seed := range uint64(30) {
+		s := balancetest.New(test{t}, seed, balance.Options{}, make([]string, 5)...)
+		s.AddRegions(6, 3)
+		for range 150 {
+			regions := s.Regions()
+			id, other := regions[s.Random.IntN(len(regions))].Region.ID, regions[s.Random.IntN(len(regions))].Region.ID
+			from, to := s.Random.Uint64N(7), s.Random.Uint64N(7) // 0 is no store, and 6 an unknown one
+			before, kind := s.Balancer.Operators(), s.Random.IntN(3)
+			var err error
+			switch kind {
+			case 0:
+				_, err = s.Balancer.MoveLeader(s.View, id, to, s.Now)
+			case 1:
+				_, err = s.Balancer.MoveReplica(s.View, id, from, to, s.Now)
+			default:
+				_, err = s.Balancer.MergeInto(s.View, id, other, s.Now)
+			}
+			if err == nil {
+				accepted[kind]++
+			} else {
+				require.Equal(t, before, s.Balancer.Operators(), "seed %d: a refused request has no effect: %v", seed, err)
+			}
+			s.Step()
+		}
+		s.Settle()
+		for _, r := range s.Regions() {
+			assert.Len(t, r.Region.Peers, 3, "seed %d", seed)
+			assert.Empty(t, r.Learners, "seed %d", seed)
+		}
+	}
+	assert.Len(t, accepted, 3, "each kind of request was accepted sometimes")
+}

@@ -139,7 +139,7 @@ func statusCode(err error) int {
 	case errors.Is(err, cluster.ErrTombstone):
 		return http.StatusGone
 	}
-	return http.StatusServiceUnavailable // no leader, no etcd or no store yet: the client may try again
+	return http.StatusServiceUnavailable // balance.ErrNotNow, or no leader, no etcd or no store yet: the client may try again
 }
 
 func invalid(format string, args ...any) error {

@@ -19,8 +19,8 @@ import (
 const (
 	// patrolInterval is the time between two patrols of the balancer.
 	patrolInterval = 100 * time.Millisecond
-	// maxResponses is how many responses may wait for a store that is slow to receive them. Others are dropped: the next
-	// heartbeat of the region brings the order again.
+	// maxResponses is how many responses may wait for a store that is slow to receive them. Others are dropped: orders are
+	// repeated.
 	maxResponses = 1024
 	// maxHistory is how many started operators the leader remembers.
 	maxHistory = 1000
@@ -36,7 +36,7 @@ func (r responses) add(res *pdpb.RegionHeartbeatResponse) {
 	}
 }
 
-// patrol starts operators until the leadership ends.
+// patrol starts operators and repeats overdue orders, until the leadership ends.
 func (l *leader) patrol() {
 	ticker := time.NewTicker(patrolInterval)
 	defer ticker.Stop()
@@ -48,8 +48,12 @@ func (l *leader) patrol() {
 		}
 		l.mu.Lock()
 		started := l.balancer.Patrol(l.cluster, l.now().UnixMilli())
+		overdue := l.balancer.Overdue(l.now().UnixMilli())
 		l.mu.Unlock()
 		l.startOperators(started)
+		for _, id := range overdue {
+			l.sendOrder(id)
+		}
 	}
 }
 

@@ -1,8 +1,16 @@
 // Followers that are down or pending. The scheduler must not count on them when it removes a replica or chooses a leader.
+//
+// A learner is pending until it has caught up, which the leader sees in raft's progress. Replication is measured in rounds of one
+// election timeout. The learner has caught up when it has all entries that were committed at the start of the current round
+// (dissertation §4.2.1).
 
 package replica
 
-import "slices"
+import (
+	"slices"
+
+	"tinykv/raft"
+)
 
 // downElections is the number of election timeouts without a message after which a follower is down.
 const downElections = 5
@@ -12,6 +20,8 @@ type followers struct {
 	ticks         int      // since this peer became the leader
 	responded     []uint64 // since down was last computed
 	down, pending []uint64
+	roundCommit   uint64   // the commit index at the start of the current round
+	caughtUp      []uint64 // learners
 }
 
 func (r *Replica) tickFollowers() {
@@ -31,14 +41,53 @@ func (r *Replica) tickFollowers() {
 		}
 		f.responded = f.responded[:0]
 	}
-	if f.ticks%r.cfg.Raft.ElectionTicks == 0 || len(f.pending) > 0 {
-		f.pending = nil
-		for _, p := range r.node.Status().Progress {
-			if p.Snapshot != 0 || p.Match != 0 && p.Match < r.compact.truncated.Index { // a Match of 0 is unknown
-				f.pending = append(f.pending, p.ID)
-			}
+	newRound := f.ticks == 1 || f.ticks%r.cfg.Raft.ElectionTicks == 0
+	if newRound || len(r.pendingPeers()) > 0 {
+		status := r.node.Status()
+		if newRound {
+			f.roundCommit = status.HardState.Commit
+		}
+		f.update(status.Progress, r.compact.truncated.Index)
+	}
+}
+
+// update computes pending and caughtUp. truncated is the index after which the leader's log begins.
+func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
+	var pending, caughtUp []uint64
+	for _, p := range progress {
+		needsSnapshot := p.Snapshot != 0 || p.Match != 0 && p.Match < truncated // a Match of 0 is unknown
+		switch {
+		case !needsSnapshot && !p.IsLearner:
+		case !needsSnapshot && (p.Match >= max(1, f.roundCommit) || slices.Contains(f.caughtUp, p.ID)):
+			caughtUp = append(caughtUp, p.ID)
+		default:
+			pending = append(pending, p.ID)
 		}
 	}
+	f.pending, f.caughtUp = pending, caughtUp
+}
+
+// pendingPeers returns followers.pending, and the learners that no tick has examined yet. Without these, the scheduler would promote a
+// new learner at once.
+func (r *Replica) pendingPeers() []uint64 {
+	pending := r.followers.pending
+	for _, id := range r.conf.Learners {
+		if r.node.IsLeader() && !slices.Contains(r.followers.caughtUp, id) && !slices.Contains(pending, id) {
+			pending = append(slices.Clip(pending), id)
+		}
+	}
+	return pending
+}
+
+// withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that installs a snapshot. No quorum needs them,
+// and the leader must not take the learner for ready: it might get the leadership next, and could serve nothing. The leader keeps
+// probing, so it gets an acknowledgement soon after the installation.
+func (r *Replica) withholdAcks(messages []Message, from int) []Message {
+	if !r.installing() || !slices.Contains(r.conf.Learners, r.peer.ID) {
+		return messages
+	}
+	kept := slices.DeleteFunc(messages[from:], func(m Message) bool { return m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject })
+	return messages[:from+len(kept)]
 }
 
 // heard records a message from a peer.

@@ -26,6 +26,7 @@ func (r *Replica) Ready(w *Work) error {
 		return fmt.Errorf("region %d: %w", r.id, err)
 	}
 	r.wakeMembers(w)
+	w.Immediate, w.Deferred = r.withholdAcks(w.Immediate, immediate), r.withholdAcks(w.Deferred, deferred)
 	r.addRange(w.Immediate[immediate:])
 	r.addRange(w.Deferred[deferred:])
 	r.addIncarnation(w.Immediate[immediate:])

@@ -40,7 +40,7 @@ func (r *Replica) view() View {
 		Region: r.region, Peer: r.peer, Leader: r.peers.get(r.node.Lead()), Term: r.node.Term(),
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
-		Down: r.followers.down, Pending: r.followers.pending,
+		Down: r.followers.down, Pending: r.pendingPeers(),
 		Leaderless: r.leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
 	}
 }

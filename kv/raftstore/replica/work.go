@@ -85,7 +85,8 @@ type View struct {
 
 	// Learners are the ids of the region's peers without a vote.
 	Learners []uint64
-	// Down has the ids of the peers that don't respond to this leader. Pending has the ids of the peers that need a snapshot.
+	// Down has the ids of the peers that don't respond to this leader. Pending has the ids of the peers that need a snapshot, and of
+	// the learners that have not caught up.
 	Down, Pending []uint64
 	// Joint is the configuration while it is joint, and otherwise nil. See Role.
 	Joint *raft.ConfState

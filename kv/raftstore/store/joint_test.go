@@ -23,6 +23,37 @@ func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	return c, leader
 }
 
+func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader, learner := c.Elect(1), []uint64{storetest.Peer(1, 4).ID}
+	c.Store(4).HoldJobs = storetest.Is[store.Install]
+	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
+	require.Equal(t, learner, leader.View().Learners)
+	assert.Equal(t, learner, leader.View().Pending, "in the first view that has the learner")
+	c.Tick(15)
+	require.True(t, c.Store(4).View().Installing)
+	assert.Equal(t, learner, leader.View().Pending, "during the installation")
+
+	storetest.Jobs[store.Install](c.Store(4))[0].Finish()
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == 4 && len(m.Raft.Entries) > 0 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	leader.MustPut("k", "v")
+	leader.TransferLeader(c.Store(2)) // a new leader knows nothing about the learner
+	c.Run()
+	require.True(t, c.Store(2).Leads())
+	assert.Equal(t, learner, c.Store(2).View().Pending, "in the first view of the next leader")
+	c.Tick(15)
+	assert.Equal(t, learner, c.Store(2).View().Pending, "while it lacks entries")
+
+	c.Network = nil
+	c.Tick(5)
+	assert.Empty(t, c.Store(2).View().Pending)
+}
+
 // roles returns the roles of a region's peers on stores 1 to 4.
 func roles(v replica.View) (all [4]replica.Role) {
 	for _, p := range v.Region.Peers {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -31,7 +32,7 @@ func (r Regions) Check(ctx context.Context, regionID uint64) (agreed Checksum, e
 	for _, replica := range before {
 		applied = max(applied, replica.Applied)
 	}
-	if err := r.send(ctx, regionID, "/check", nil); err != nil {
+	if err := retry(ctx, func() error { return r.startCheck(ctx, regionID) }); err != nil {
 		return agreed, err
 	}
 	err = retry(ctx, func() error {
@@ -42,6 +43,22 @@ func (r Regions) Check(ctx context.Context, regionID uint64) (agreed Checksum, e
 		return err
 	})
 	return agreed, err
+}
+
+// startCheck asks the leader of a region to propose a check.
+func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
+	info, err := r.find(ctx, regionID)
+	if err != nil {
+		return err
+	}
+	if info.Leader.StoreID == 0 {
+		return fmt.Errorf("%w: region %d has no leader", ErrRetry, regionID)
+	}
+	leader, err := r.Scheduler.Store(ctx, info.Leader.StoreID)
+	if err != nil {
+		return err
+	}
+	return Command(ctx, r.TLS, leader.Store.StatusAddress, "/check", url.Values{"region": {fmt.Sprint(regionID)}})
 }
 
 // compare returns the checksum if all replicas have the same checksum at the same index, and that index is greater than after.

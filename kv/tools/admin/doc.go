@@ -1,14 +1,13 @@
-// Package admin asks stores for their status, and gives them commands about regions: on their status addresses, over HTTP.
+// Package admin is the client of an administrator: it requests operators from the scheduler, as pd-ctl does, and reads the status of stores.
 //
-//	shell ──► Regions ──► scheduler: who leads region 7? ──► Command ──► status address of that store (kv/node/admin.go)
-//	play  ─────────────────────────────────────────────────► Command ──► any store
+//	shell, page ──► Regions ──► POST /pd/api/v1/operators ──► scheduler ──► orders ──► leader of the region
+//	                   └──────► GET /status, POST /check ───► stores
 //
-// Only the leader of a region can change the region. Regions finds the leader, even if leadership moves meanwhile, and returns
-// when the scheduler sees the change.
+// The scheduler plans every change (scheduler/balance). Regions only asks for one, and waits until the scheduler sees its result.
 //
 // # Invariants
 //
-//  1. A command has no effect where its goal is reached already, so it can be repeated.
+//  1. A request that is refused has no effect. One that may succeed later is repeated.
 //  2. Every call returns when its context ends.
 //
 // # Example

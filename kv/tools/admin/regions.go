@@ -1,18 +1,18 @@
-// Commands about one region, for its leader.
+// Changes of regions: the scheduler gets a request for an operator, and the caller waits for the result.
 
 package admin
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
+	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"tinykv/kv/region"
 	"tinykv/kv/sys/security"
 	scheduler "tinykv/scheduler/client"
 )
@@ -25,170 +25,117 @@ type Scheduler interface {
 	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
 }
 
-// Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the change. Errors are one line.
+// Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the change. If their context ends
+// first, the operator continues. Errors are one line.
 type Regions struct {
 	Scheduler Scheduler
 	TLS       *security.TLS // nil: plain connections
 }
 
-// retryPause is the time between two attempts. A new leader reports itself at once.
-const retryPause = 100 * time.Millisecond
+// retryPause is the time between two attempts. Most operators take a few milliseconds.
+const retryPause = 25 * time.Millisecond
 
-// Undrain ends the drain of a store, so that regions move to it again. PD has no gRPC call for that.
+// operator is the body of a request for an operator: see doc/pd-api.md.
+type operator map[string]any
+
+// Undrain ends the drain of a store, so that regions move to it again.
 func (r Regions) Undrain(ctx context.Context, storeID uint64) error {
 	if _, err := r.Scheduler.Store(ctx, storeID); err != nil {
 		return err
 	}
+	return r.callScheduler(ctx, http.MethodPost, fmt.Sprintf("/store/%d/state?state=Up", storeID), nil)
+}
+
+// TransferLeader makes a store the leader of a region.
+func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) error {
+	return r.run(ctx, regionID, operator{"name": "transfer-leader", "region_id": regionID, "to_store_id": storeID},
+		func(_, now *scheduler.RegionInfo) bool { return now.Leader.StoreID == storeID })
+}
+
+// AddPeer adds a replica of a region on a store, and returns when the replica has the data and a vote.
+func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
+	return r.run(ctx, regionID, operator{"name": "add-peer", "region_id": regionID, "store_id": storeID},
+		func(_, now *scheduler.RegionInfo) bool {
+			peer, has := now.Region.PeerOn(storeID)
+			return has && !slices.Contains(now.Learners, peer.ID)
+		})
+}
+
+// RemovePeer removes the replica of a region from a store. A region that lacks replicas then gets another one, perhaps on the same store.
+func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error {
+	return r.run(ctx, regionID, operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID}, removedFrom(storeID))
+}
+
+// Move moves a replica from one store to another.
+func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
+	return r.run(ctx, regionID, operator{"name": "transfer-peer", "region_id": regionID, "from_store_id": from, "to_store_id": to},
+		func(before, now *scheduler.RegionInfo) bool {
+			_, arrived := now.Region.PeerOn(to)
+			return arrived && removedFrom(from)(before, now)
+		})
+}
+
+// Merge merges a region into its neighbour, the target. First the region's replicas move to the stores of the target.
+func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
+	return r.run(ctx, regionID, operator{"name": "merge-region", "source_region_id": regionID, "target_region_id": targetID},
+		func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 })
+}
+
+// goal reports whether a change is complete. before is the region at the start of the change. now is zero if the region no longer exists.
+type goal func(before, now *scheduler.RegionInfo) bool
+
+// removedFrom compares peers, because the store may have a new replica already.
+func removedFrom(storeID uint64) goal {
+	return func(before, now *scheduler.RegionInfo) bool {
+		peer, had := before.Region.PeerOn(storeID)
+		return had && now.Region.ID != 0 && !slices.Contains(now.Region.Peers, peer)
+	}
+}
+
+// run requests an operator, and waits until its goal is reached. Operators are not durable, and end early if their region splits. So
+// run repeats the request when the region has no operator.
+func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached goal) error {
+	before, err := r.find(ctx, regionID)
+	if err != nil || reached(&before, &before) {
+		return err
+	}
+	body, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	isReached := func() bool {
+		now, _, err := r.Scheduler.RegionByID(ctx, regionID)
+		return err == nil && reached(&before, &now)
+	}
+	started := false
+	return retry(ctx, func() (err error) {
+		if started {
+			err = r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
+		}
+		if (!started || errors.Is(err, errNotFound)) && !isReached() {
+			err = r.callScheduler(ctx, http.MethodPost, "/operators", body)
+			started = started || err == nil
+		}
+		switch {
+		case isReached():
+			return nil
+		case err == nil || errors.Is(err, errNotFound):
+			return fmt.Errorf("%w: the scheduler's operator for region %d has not finished, and continues", ErrRetry, regionID)
+		case started && !errors.Is(err, ErrRetry):
+			return fmt.Errorf("the operator has ended early, and can't start again: %w", err)
+		}
+		return err
+	})
+}
+
+// callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls for these requests.
+func (r Regions) callScheduler(ctx context.Context, method, path string, body []byte) error {
 	members, err := r.Scheduler.Members(ctx)
 	if err != nil {
 		return err
 	}
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
-	return Command(ctx, r.TLS, leader, fmt.Sprintf("/pd/api/v1/store/%d/state", storeID), url.Values{"state": {"Up"}})
-}
-
-// TransferLeader makes a store the leader of a region.
-func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) error {
-	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
-		if info.Leader.StoreID == storeID {
-			return nil
-		}
-		if err := r.command(ctx, regionID, "/leader", "store", storeID); err != nil {
-			return err
-		}
-		return fmt.Errorf("%w: store %d does not lead region %d yet", ErrRetry, storeID, regionID)
-	})
-}
-
-// AddPeer adds a replica of a region on a store, and returns when the replica has the data and a vote.
-func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
-	if err := r.command(ctx, regionID, "/peers/add", "store", storeID); err != nil {
-		return err
-	}
-	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
-		regions, err := r.Status(ctx)
-		if err == nil && (!hasPeer(info, storeID) || !slices.Contains(regions[regionID].Stores, storeID)) {
-			err = fmt.Errorf("%w: the replica on store %d does not have all data yet", ErrRetry, storeID)
-		}
-		return err
-	})
-}
-
-// RemovePeer removes the replica of a region from a store. If that store leads the region, it is an error. A region that lacks replicas
-// then gets another one, perhaps on the same store.
-func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error {
-	info, err := r.find(ctx, regionID)
-	if err != nil {
-		return err
-	}
-	peer, _ := info.Region.PeerOn(storeID)
-	if err := r.command(ctx, regionID, "/peers/remove", "store", storeID); err != nil {
-		return err
-	}
-	return r.awaitRemoval(ctx, regionID, peer)
-}
-
-func (r Regions) awaitRemoval(ctx context.Context, regionID uint64, peer region.Peer) error {
-	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
-		if slices.Contains(info.Region.Peers, peer) {
-			return fmt.Errorf("%w: the scheduler still sees peer %v", ErrRetry, peer)
-		}
-		return nil
-	})
-}
-
-// Move moves a replica from one store to another. If the old replica is the leader, the new replica becomes the leader.
-func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
-	info, err := r.find(ctx, regionID)
-	if err != nil {
-		return err
-	}
-	if !hasPeer(&info, from) {
-		return fmt.Errorf("region %d has no replica on store %d", regionID, from)
-	}
-	if hasPeer(&info, to) {
-		return fmt.Errorf("region %d has a replica on store %d already: remove the one on store %d instead", regionID, to, from)
-	}
-	if err := r.move(ctx, &info, from, to); err != nil || info.Leader.StoreID != from {
-		return err
-	}
-	return r.TransferLeader(ctx, regionID, to)
-}
-
-// move asks the leader to move a replica by a joint change.
-func (r Regions) move(ctx context.Context, info *scheduler.RegionInfo, from, to uint64) error {
-	if err := r.send(ctx, info.Region.ID, "/peers/move", map[string]uint64{"from": from, "store": to}); err != nil {
-		return err
-	}
-	old, _ := info.Region.PeerOn(from)
-	return r.awaitRemoval(ctx, info.Region.ID, old)
-}
-
-// Merge merges a region into its neighbour, the target. First it moves the region's replicas to the stores of the target.
-func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
-	target, err := r.find(ctx, targetID)
-	if err != nil {
-		return err
-	}
-	if err := r.place(ctx, regionID, target.Region); err != nil {
-		return err
-	}
-	if err := r.command(ctx, regionID, "/merge", "into", targetID); err != nil {
-		return err
-	}
-	return retry(ctx, func() error {
-		_, known, err := r.Scheduler.RegionByID(ctx, regionID)
-		if err == nil && known {
-			err = fmt.Errorf("%w: the scheduler still sees region %d", ErrRetry, regionID)
-		}
-		return err
-	})
-}
-
-// place moves, adds and removes replicas until a region is on exactly the same stores as the region like.
-func (r Regions) place(ctx context.Context, regionID uint64, like region.Region) error {
-	info, err := r.find(ctx, regionID)
-	if err != nil {
-		return err
-	}
-	extra := slices.DeleteFunc(slices.Clone(info.Region.Peers), func(p region.Peer) bool { _, stays := like.PeerOn(p.StoreID); return stays })
-	for _, p := range like.Peers {
-		switch {
-		case hasPeer(&info, p.StoreID):
-		case len(extra) > 0:
-			err, extra = r.move(ctx, &info, extra[0].StoreID, p.StoreID), extra[1:]
-		default:
-			err = r.AddPeer(ctx, regionID, p.StoreID)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, p := range extra {
-		if err := r.leave(ctx, regionID, p.StoreID, like.Peers[0].StoreID); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// leave removes a replica. If the replica is the leader, leave first transfers the leadership to the store next.
-func (r Regions) leave(ctx context.Context, regionID, from, next uint64) error {
-	info, err := r.find(ctx, regionID)
-	if err != nil {
-		return err
-	}
-	if info.Leader.StoreID == from {
-		if err := r.TransferLeader(ctx, regionID, next); err != nil {
-			return err
-		}
-	}
-	return r.RemovePeer(ctx, regionID, from)
-}
-
-func hasPeer(info *scheduler.RegionInfo, storeID uint64) bool {
-	_, has := info.Region.PeerOn(storeID)
-	return has
+	return call(ctx, r.TLS, method, leader+"/pd/api/v1"+path, bytes.NewReader(body), ignoreBody)
 }
 
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {
@@ -199,53 +146,20 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// command gives the leader of a region a command with an argument, and returns when the leader has carried it out.
-func (r Regions) command(ctx context.Context, regionID uint64, path, name string, value uint64) error {
-	return r.send(ctx, regionID, path, map[string]uint64{name: value})
-}
-
-// send is like command, but takes any number of arguments.
-func (r Regions) send(ctx context.Context, regionID uint64, path string, ids map[string]uint64) error {
-	args := url.Values{"region": {strconv.FormatUint(regionID, 10)}}
-	for name, id := range ids {
-		args.Set(name, strconv.FormatUint(id, 10))
-	}
-	return r.await(ctx, regionID, func(info *scheduler.RegionInfo) error {
-		if info.Leader == (region.Peer{}) {
-			return fmt.Errorf("%w: region %d has no leader", ErrRetry, regionID)
-		}
-		leader, err := r.Scheduler.Store(ctx, info.Leader.StoreID)
-		if err != nil {
-			return err
-		}
-		if err := Command(ctx, r.TLS, leader.Store.StatusAddress, path, args); err != nil {
-			return fmt.Errorf("store %d: %w", leader.Store.ID, err)
-		}
-		return nil
-	})
-}
-
-// await calls check with the present state of a region, as the scheduler sees it. It retries on ErrRetry until ctx ends.
-func (r Regions) await(ctx context.Context, regionID uint64, check func(*scheduler.RegionInfo) error) error {
-	return retry(ctx, func() error {
-		info, err := r.find(ctx, regionID)
-		if err == nil {
-			err = check(&info)
-		}
-		return err
-	})
-}
-
-func retry(ctx context.Context, try func() error) error {
+// retry repeats try while it returns ErrRetry. When ctx ends, the error has the last reason from before that.
+func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()
-		if !errors.Is(err, ErrRetry) {
+		switch {
+		case err == nil || ctx.Err() == nil && !errors.Is(err, ErrRetry):
 			return err
+		case ctx.Err() == nil || last == nil:
+			last = err
 		}
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
+			return fmt.Errorf("%w: %w", ctx.Err(), last)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// One store: its status, and commands to it.
+// One store: its status, and requests over HTTP.
 
 package admin
 
@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,35 +49,32 @@ type RegionStatus struct {
 	Keys uint64 `json:"keys,omitempty"`
 }
 
-// HasApplied reports whether the store's replica of a region has applied the log up to an index.
-func (s Status) HasApplied(regionID, index uint64) bool {
-	return slices.ContainsFunc(s.Regions, func(r RegionStatus) bool {
-		return r.ID == regionID && !r.Installing && r.Applied >= index
-	})
-}
+// callLimit bounds a request to a store or a scheduler, which may be paused or busy.
+const callLimit = 10 * time.Second
 
-// storeLimit bounds a call to a store, which may be paused or busy.
-const storeLimit = 10 * time.Second
-
-// ErrRetry : the store does not respond, or can't do it at present. Another store may lead the region now, or another change is in
-// progress.
+// ErrRetry : the store or the scheduler does not respond, or can't do it at present.
 var ErrRetry = errors.New("try again")
+
+var errNotFound = errors.New("not found")
 
 // StoreStatus requests the status of a store from its status address.
 func StoreStatus(ctx context.Context, tls *security.TLS, addr string) (status Status, err error) {
-	err = call(ctx, tls, http.MethodGet, addr+"/status", func(body io.Reader) error { return json.NewDecoder(body).Decode(&status) })
+	err = call(ctx, tls, http.MethodGet, addr+"/status", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&status) })
 	return status, err
 }
 
-// Command sends a command such as "/peers/add" to a status address. Errors: ErrRetry; otherwise the text says what is wrong.
+// Command posts a request such as "/check" to an address. Errors: ErrRetry; otherwise the text says what is wrong.
 func Command(ctx context.Context, tls *security.TLS, addr, path string, args url.Values) error {
-	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), func(io.Reader) error { return nil })
+	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), nil, ignoreBody)
 }
 
-func call(ctx context.Context, tls *security.TLS, method, target string, read func(io.Reader) error) error {
-	ctx, cancel := context.WithTimeout(ctx, storeLimit)
+func ignoreBody(io.Reader) error { return nil }
+
+// call sends a request, and passes the body of a successful response to read.
+func call(ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error) error {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, tls.Scheme()+"://"+target, nil)
+	req, err := http.NewRequestWithContext(ctx, method, tls.Scheme()+"://"+target, body)
 	if err != nil {
 		return err
 	}
@@ -92,8 +88,12 @@ func call(ctx context.Context, tls *security.TLS, method, target string, read fu
 	}
 	line, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 	text := strings.TrimSpace(string(line))
-	if resp.StatusCode == http.StatusServiceUnavailable {
+	_ = json.Unmarshal(line, &text) // a scheduler sends a JSON string, a store plain text
+	switch resp.StatusCode {
+	case http.StatusServiceUnavailable:
 		return fmt.Errorf("%w: %s", ErrRetry, text)
+	case http.StatusNotFound:
+		return fmt.Errorf("%w: %s", errNotFound, text)
 	}
 	return errors.New(text)
 }

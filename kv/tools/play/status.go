@@ -14,7 +14,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"tinykv/kv/tools/admin"
+	scheduler "tinykv/scheduler/client"
 )
 
 const (
@@ -22,6 +25,8 @@ const (
 	statusLimit = time.Second
 	// pollInterval is the time between two attempts of poll.
 	pollInterval = 20 * time.Millisecond
+	// maxTransfers is how many regions change their leader at a time.
+	maxTransfers = 32
 )
 
 // Store is the state of a store.
@@ -75,11 +80,6 @@ func (c *Cluster) Status(ctx context.Context, id uint64) (status admin.Status, e
 	return status, err
 }
 
-// Command sends a command about a store to the status address of another one: "/peers/add", say (see kv/node/admin.go).
-func (c *Cluster) Command(ctx context.Context, to uint64, path string, about uint64) error {
-	return c.withStore(to, func(s *store) error { return s.command(ctx, path, about) })
-}
-
 func (s *store) askStatus(ctx context.Context) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
@@ -115,24 +115,33 @@ func (c *Cluster) Leader(ctx context.Context) (leader uint64, err error) {
 	return leader, err
 }
 
-// TransferLeader makes a store the leader of all regions, and waits until it leads them.
+// TransferLeader asks the scheduler to make a store the leader of all regions, and waits until the store leads them.
 func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
-	return poll(ctx, func() error {
-		leaders := Leaders(c.List(ctx))
-		for _, leader := range leaders {
-			if leader == to {
-				continue
-			}
-			if err := c.Command(ctx, leader, "/leader", to); err != nil {
-				return err
-			}
-			return fmt.Errorf("store %d does not lead all regions: it may be paused, cut off, or behind the others", to)
+	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
+	if err != nil {
+		return err
+	}
+	defer pd.Close()
+	err = poll(ctx, func() error {
+		var transfers errgroup.Group
+		transfers.SetLimit(maxTransfers)
+		for id := range Leaders(c.List(ctx)) {
+			transfers.Go(func() error { return admin.Regions{Scheduler: pd}.TransferLeader(ctx, id, to) })
 		}
-		if len(leaders) == 0 {
-			return errors.New("no region has a leader")
+		if err := transfers.Wait(); err != nil {
+			return err
+		}
+		// The scheduler's view is old if the store has just restarted or resumed.
+		leaders := slices.Collect(maps.Values(Leaders(c.List(ctx))))
+		if !slices.Equal(slices.Compact(leaders), []uint64{to}) {
+			return errors.New("it may be paused, cut off, or behind the others")
 		}
 		return nil
 	})
+	if err != nil {
+		return fmt.Errorf("store %d does not lead all regions: %w", to, err)
+	}
+	return nil
 }
 
 // Leaders returns, for each region, the store that claims to be its leader in the highest term.

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -286,6 +285,7 @@ const answerLimit = time.Second
 
 // region is a region as a store's status page describes it.
 type region struct {
+	ID     uint64   `json:"id"`
 	Leader uint64   `json:"leader_store"`
 	Stores []uint64 `json:"stores"` // with a replica
 }
@@ -313,22 +313,15 @@ func (c *Cluster) regions(ctx context.Context, s *store) []region {
 	return status.Regions
 }
 
-// Transfer asks a store to transfer all its leaderships to another store. It fails if one of them is moving already, for example
-// because the scheduler balances leaders.
+// Transfer makes a store the leader of all regions that another store leads.
 func (c *Cluster) Transfer(ctx context.Context, from, to uint64) error {
-	order := fmt.Sprintf("%s/leader?store=%d", c.URL(c.store(from).status.at), to)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, order, nil)
-	if err != nil {
-		return err
-	}
-	response, err := c.http.Do(request)
-	if err != nil {
-		return fmt.Errorf("transfer leadership from store %d to %d: %w", from, to, err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		reason, _ := io.ReadAll(response.Body)
-		return fmt.Errorf("transfer leadership from store %d to %d: %s: %s", from, to, response.Status, reason)
+	for _, r := range c.regions(ctx, c.store(from)) {
+		if r.Leader != from {
+			continue
+		}
+		if err := c.Shell(ctx, "transfer", r.ID, to); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -1,0 +1,68 @@
+// Diagnostics of a store of a cluster, on its status address. Package admin sends these requests.
+//
+//	POST /check?region=7         start a consistency check of region 7, which this store leads; /status has the checksums
+//	POST /faults/cut?store=2     with Config.Faults: cut the connection to store 2
+//	POST /faults/heal?store=2    with Config.Faults: restore it
+//
+// No request here changes a region, its members or its leader: only the scheduler's orders do (replicas.go).
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+)
+
+func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
+	page.HandleFunc("POST /check", withID("region", s.CheckConsistency))
+	if s.faults {
+		page.HandleFunc("POST /faults/cut", withID("store", func(_ context.Context, id uint64) error { s.transport.Cut(id); return nil }))
+		page.HandleFunc("POST /faults/heal", withID("store", func(_ context.Context, id uint64) error { s.transport.Heal(id); return nil }))
+	}
+}
+
+// withID handles a request that has an id in the parameter name.
+func withID(name string, handle func(ctx context.Context, id uint64) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)
+		if err != nil {
+			http.Error(w, fmt.Sprintf("name a %[1]s: ?%[1]s=ID", name), http.StatusBadRequest)
+		} else if err := handle(r.Context(), id); err != nil {
+			http.Error(w, err.Error(), httpStatus(err))
+		} else {
+			fmt.Fprintln(w, "ok")
+		}
+	}
+}
+
+// httpStatus returns the HTTP status for an error: 503 if a retry can succeed, and 409 otherwise.
+func httpStatus(err error) int {
+	var (
+		notLeader *region.NotLeaderError
+		notFound  *region.NotFoundError
+		busy      *region.BusyError
+		changed   *region.EpochNotMatchError
+	)
+	if errors.As(err, &notLeader) || errors.As(err, &notFound) || errors.As(err, &busy) || errors.As(err, &changed) {
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusConflict
+}
+
+// checksum returns the result of a region's last consistency check; the zero value if there is none.
+func (s *replicatedStore) checksum(regionID uint64) admin.Checksum {
+	switch c := s.Checksum(regionID); {
+	case c == nil:
+		return admin.Checksum{}
+	case c.Err != nil:
+		return admin.Checksum{Index: c.Index, Error: c.Err.Error()}
+	default:
+		return admin.Checksum{Index: c.Index, Sum: fmt.Sprintf("%016x", c.Sum)}
+	}
+}

@@ -1,0 +1,69 @@
+// The status address, and the rule that only the scheduler changes regions.
+
+package node
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
+	n := startCluster(t, 1)[0]
+	for path, want := range map[string]int{
+		"/check?region=1":            http.StatusOK,
+		"/check":                     http.StatusBadRequest,
+		"/check?region=9":            http.StatusServiceUnavailable, // another store may have it
+		"/faults/cut?store=2":        http.StatusNotFound,           // without Config.Faults
+		"/leader?store=1":            http.StatusNotFound,
+		"/peers/add?store=1":         http.StatusNotFound,
+		"/peers/remove?store=1":      http.StatusNotFound,
+		"/peers/move?from=1&store=2": http.StatusNotFound,
+		"/merge?region=1&into=2":     http.StatusNotFound,
+	} {
+		req, err := http.NewRequestWithContext(step(t), http.MethodPost, "http://"+n.StatusAddr()+path, nil)
+		require.NoError(t, err)
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		resp.Body.Close()
+		assert.Equal(t, want, resp.StatusCode, path)
+	}
+}
+
+// A list of paths can't know a new one. So this test reads the package, and finds every function that can start a change.
+func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
+	want := map[string][]string{ // the functions that may use a method
+		"ChangePeer": {"execute"}, "ReplaceVoter": {"execute"}, "TransferLeader": {"execute"}, "MergeRegion": {"execute"},
+		"execute":     {"sendHeartbeats"},
+		"SplitRegion": {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
+	}
+	files, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	got := map[string][]string{}
+	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		require.NoError(t, err)
+		for _, decl := range file.Decls {
+			user := name
+			if f, ok := decl.(*ast.FuncDecl); ok {
+				user = f.Name.Name
+			}
+			for node := range ast.Preorder(decl) {
+				if use, ok := node.(*ast.SelectorExpr); ok && want[use.Sel.Name] != nil {
+					got[use.Sel.Name] = append(got[use.Sel.Name], user)
+				}
+			}
+		}
+	}
+	for method, users := range want {
+		assert.Equal(t, users, slices.Compact(slices.Sorted(slices.Values(got[method]))), "the users of %s", method)
+	}
+}
