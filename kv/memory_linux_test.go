@@ -7,6 +7,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"sync"
 	"testing"
@@ -23,8 +24,9 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
+var largeReads = flag.Int("reads", 100, "number of concurrent gets in TestLargeReadsTakeBoundedMemory")
+
 const (
-	largeReads = 100
 	largeValue = 6 << 20
 	// maxReadMiB leaves room for the engine's caches, and for garbage: Go's collector lets the heap double.
 	maxReadMiB = 900
@@ -76,7 +78,7 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	stream, err := tikvpb.NewTikvClient(conn).BatchCommands(t.Context())
 	require.NoError(t, err)
 	frame := &tikvpb.BatchCommandsRequest{}
-	for id := range uint64(largeReads) {
+	for id := range uint64(100) {
 		get := &kvrpcpb.RawGetRequest{Key: fmt.Append(nil, "large", id%4), Context: &kvrpcpb.Context{
 			RegionId: info.Region.ID, RegionEpoch: regionpb.FromEpoch(info.Region.Epoch), Peer: regionpb.FromPeer(info.Leader),
 		}}
@@ -87,7 +89,7 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	require.NoError(t, stream.Send(frame))
 
 	var wait sync.WaitGroup
-	for i := range largeReads {
+	for i := range *largeReads {
 		wait.Go(func() {
 			value, found, err := kv.Get(patiently(t), fmt.Append(nil, "large", i%4))
 			if assert.NoError(t, err) {

@@ -16,13 +16,15 @@ import (
 // request is a call that can be sent in both ways.
 type request struct {
 	name   string
-	slow   bool // its time depends on the amount of data, so only the caller's deadline bounds it
+	slow   bool          // its time depends on the amount of data, so only the caller's deadline bounds it
+	waited time.Duration // how long its call has taken before this attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
 	frame  *frameRequest                         // nil: unary only
 	unwrap func(*frameResponse) (response, bool) // false: the response has another type
 }
 
-// timeout returns the time for one attempt.
+// timeout returns the time for one attempt. It grows with the time that the call has taken: a store that is merely slow would
+// otherwise serve only requests that their clients have given up, while the retries wait at the end of its line.
 func (r *request) timeout(ctx context.Context) time.Duration {
 	left := DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -31,7 +33,7 @@ func (r *request) timeout(ctx context.Context) time.Duration {
 	if r.slow {
 		return left
 	}
-	return min(left, attemptTimeout)
+	return min(left, max(attemptTimeout, r.waited))
 }
 
 // response is what all responses have in common.

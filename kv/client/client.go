@@ -24,7 +24,7 @@ const (
 	// DefaultConnections is the number of connections to each store, as in TiKV's client: gRPC handles one connection on one
 	// processor.
 	DefaultConnections = 4
-	// attemptTimeout bounds one attempt of a short request, so that a hanging store doesn't use up the whole deadline.
+	// attemptTimeout bounds the first attempts of a short request, so that a hanging store doesn't use up the whole deadline.
 	attemptTimeout = 5 * time.Second
 	// refreshTimeout bounds a request to the scheduler if the client can go on without the answer.
 	refreshTimeout = 500 * time.Millisecond

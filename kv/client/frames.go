@@ -79,7 +79,10 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	limit := f.ctx
-	if !req.slow {
+	if req.waited > attemptTimeout {
+		ctx, cancel = context.WithTimeout(ctx, req.timeout(ctx))
+		defer cancel()
+	} else if !req.slow {
 		limit = f.attemptLimit()
 	}
 	p := &pending{ctx: ctx, req: req, result: make(chan result, 1)}

@@ -4,6 +4,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"tinykv/kv/client/percolator"
@@ -33,7 +34,7 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	stores, scan := txnStores{c}, ScanOptions{}
 	for more := true; more; {
 		var locks []*txn.KeyIsLockedError
-		if locks, scan.Start, more, err = stores.scanLocks(ctx, scan, upTo); err != nil {
+		if locks, scan.Start, more, err = stores.scanLocks(ctx, scan, upTo, maxScannedLocks); err != nil {
 			return 0, err
 		}
 		oldest, err := percolator.EndDead(ctx, stores, locks)
@@ -47,13 +48,16 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 
 // scanLocks returns the next locks of transactions that began at upTo or before, and where the scan continues if there is more.
 func (s txnStores) scanLocks(
-	ctx context.Context, scan ScanOptions, upTo uint64,
+	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
 	res, at, err := s.c.call(ctx, "scan locks", reads, s.findScan(scan), func(_ regionLocation, kv *kvrpcpb.Context) request {
-		return kvScanLock(&kvrpcpb.ScanLockRequest{Context: kv, StartKey: scan.Start, MaxVersion: upTo, Limit: maxScannedLocks})
+		return kvScanLock(&kvrpcpb.ScanLockRequest{Context: kv, StartKey: scan.Start, MaxVersion: upTo, Limit: uint32(limit)})
 	})
 	if err == nil {
 		err = toTxnError(upTo, keyErrors(res)...)
+	}
+	if errors.Is(err, ErrTooLarge) && limit > 1 {
+		return s.scanLocks(ctx, scan, upTo, limit/2)
 	}
 	if err != nil {
 		return nil, nil, false, err
@@ -61,7 +65,7 @@ func (s txnStores) scanLocks(
 	for _, l := range res.(*kvrpcpb.ScanLockResponse).GetLocks() {
 		locks = append(locks, &txn.KeyIsLockedError{Key: l.GetKey(), Lock: toLock(l)})
 	}
-	if n := len(locks); n == maxScannedLocks {
+	if n := len(locks); n == limit {
 		return locks, scan.after(locks[n-1].Key), true, nil
 	}
 	keys, err := userRange(at.region.Range)

@@ -3,17 +3,23 @@
 package client_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/engine"
 	"tinykv/kv/raw"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
 func TestRawRangesCrossTheLongestBoundary(t *testing.T) {
@@ -53,5 +59,50 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 		defer locker.Rollback()
 		require.NoError(t, locker.LockKeys(t.Context(), keys...))
 		assert.Len(t, cluster.locks(), len(keys))
+	})
+}
+
+// This is TestLargeReadsTakeBoundedMemory of package kv in virtual time: the line of reads is much longer than the first attempt.
+func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
+	const gets, valueBytes = 200, 65 << 10
+	for _, batch := range []bool{false, true} {
+		inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+			key := []byte("large")
+			write, err := raw.Put(engine.Raw, key, make([]byte, valueBytes), raw.NoTTL, 0)
+			require.NoError(t, err)
+			require.NoError(t, cluster.engine.Write(write, engine.Buffered))
+			cluster.beforeGet = func(engine.CF) { time.Sleep(3 * time.Second) } // virtual time
+			kv := cluster.client(t, client.Options{Batch: batch}).Raw()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+			defer cancel()
+			var answered atomic.Int64
+			var wait sync.WaitGroup
+			for range gets {
+				wait.Go(func() {
+					if value, _, err := kv.Get(ctx, key); err == nil && len(value) == valueBytes {
+						answered.Add(1)
+					}
+				})
+			}
+			wait.Wait()
+			time.Sleep(time.Minute) // the store ends the attempts that were given up
+			assert.EqualValues(t, gets, answered.Load(), "frames=%v", batch)
+		})
+	}
+}
+
+func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		start := cluster.timestamp(1)
+		for i := range 6 { // each is the primary of a live transaction
+			key := fmt.Append(nil, i)
+			var batch engine.Batch
+			mvcc.PutLock(&batch, mvcc.NewKey(key), mvcc.Lock{Kind: mvcc.KindDelete, Primary: key, StartTS: start + 6 - uint64(i),
+				TTL: 1 << 30, AsyncCommit: true, Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}})
+			require.NoError(t, cluster.engine.Write(&batch, engine.Buffered))
+		}
+		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(10))
+		require.NoError(t, err)
+		assert.Equal(t, start, safePoint, "the last lock is the oldest")
 	})
 }

@@ -45,8 +45,8 @@ type outcome struct {
 	noBackoff   bool
 }
 
-// sendOnce sends a request to the cached leader once, and updates the cache from the response.
-func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder) outcome {
+// sendOnce sends a request to the cached leader once, and updates the cache from the response. begun is when the call began.
+func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocation, build builder) outcome {
 	if c.followerReads {
 		if res, served := c.readFromFollower(ctx, at, build); served {
 			return outcome{res: res}
@@ -63,6 +63,7 @@ func (c *Client) sendOnce(ctx context.Context, at regionLocation, build builder)
 	}
 	rc := c.requestContext(at)
 	req := build(at, rc)
+	req.waited = time.Since(begun)
 	// This limit stops the store from working for a client that has given up: the requests of a stream have no deadline of their own.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
 	res, err := c.stores.send(ctx, addr, req)
@@ -135,7 +136,7 @@ type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
 ) (_ response, _ regionLocation, err error) {
-	b := c.newBackoff()
+	b, begun := c.newBackoff(), time.Now()
 	var last error
 	unanswered := false // a copy of a repeatable write may still take effect
 	defer func() {
@@ -144,7 +145,7 @@ func (c *Client) call(
 		}
 	}()
 	for {
-		at, o := c.locateAndSend(ctx, find, build)
+		at, o := c.locateAndSend(ctx, begun, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
@@ -165,7 +166,7 @@ func (c *Client) call(
 
 var errNoRegion = errors.New("the scheduler knows no region for the key at present (is a store running?)")
 
-func (c *Client) locateAndSend(ctx context.Context, find locateFunc, build builder) (regionLocation, outcome) {
+func (c *Client) locateAndSend(ctx context.Context, begun time.Time, find locateFunc, build builder) (regionLocation, outcome) {
 	at, known, err := find(ctx)
 	switch {
 	case err != nil:
@@ -173,7 +174,7 @@ func (c *Client) locateAndSend(ctx context.Context, find locateFunc, build build
 	case !known:
 		return at, outcome{err: errNoRegion, retry: true, reason: noLeader}
 	}
-	return at, c.sendOnce(ctx, at, build)
+	return at, c.sendOnce(ctx, begun, at, build)
 }
 
 // atKey locates the region of a key.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -49,7 +50,7 @@ type group[T any] struct {
 // run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats that for the failed ones, whose
 // regions may have changed. The keys of the items must be distinct, since the order of the groups is undefined.
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
-	b := c.newBackoff()
+	b, begun := c.newBackoff(), time.Now()
 	var last error
 	maxKeys := maxGroupKeys
 	for len(items) > 0 {
@@ -57,7 +58,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		if err != nil {
 			return c.timeoutOr(ctx, j.what, err, err)
 		}
-		round := sendGroups(ctx, c, j, groups)
+		round := sendGroups(ctx, c, begun, j, groups)
 		if round.undetermined != nil && j.effect == writes {
 			return fmt.Errorf("%s: %w", j.what, round.undetermined)
 		}
@@ -149,13 +150,13 @@ func (r *round[T]) noteRetry(o outcome) {
 	}
 }
 
-func sendGroups[T any](ctx context.Context, c *Client, j job[T], groups []*group[T]) *round[T] {
+func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T], groups []*group[T]) *round[T] {
 	var r round[T]
 	var g errgroup.Group
 	g.SetLimit(maxGroupsAtOnce)
 	for _, part := range groups {
 		g.Go(func() error {
-			o := c.sendOnce(ctx, part.at, j.build(part.items))
+			o := c.sendOnce(ctx, begun, part.at, j.build(part.items))
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			if o.undetermined {

@@ -44,7 +44,8 @@ type txnCluster struct {
 	entries int // batches that the stores wrote
 	terms   map[uint64]uint64
 
-	afterWrite func() error // if not nil, it gives the result of a write that has taken effect
+	beforeGet  func(engine.CF) // if not nil, it runs before each Get of a snapshot
+	afterWrite func() error    // if not nil, it gives the result of a write that has taken effect
 }
 
 // inVirtualTime runs a test with a cluster whose regions end at the keys bounds.
@@ -107,10 +108,18 @@ type storeStorage struct {
 
 type termSnapshot struct {
 	engine.Snapshot
-	term uint64
+	term      uint64
+	beforeGet func(engine.CF)
 }
 
 func (s termSnapshot) Term() uint64 { return s.term }
+
+func (s termSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
+	if s.beforeGet != nil {
+		s.beforeGet(cf)
+	}
+	return s.Snapshot.Get(cf, key)
+}
 
 // Snapshot implements server.Storage.
 func (s storeStorage) Snapshot(_ context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
@@ -121,7 +130,7 @@ func (s storeStorage) Snapshot(_ context.Context, rc *kvrpcpb.Context) (engine.S
 		return nil, err
 	}
 	snap, err := s.engine.Snapshot()
-	return termSnapshot{snap, s.terms[r.ID] + 1}, err
+	return termSnapshot{snap, s.terms[r.ID] + 1, s.beforeGet}, err
 }
 
 // Write implements server.Storage.

@@ -85,7 +85,7 @@ type pendingRequest struct {
 type pendingResponse struct {
 	id       uint64 // of the request
 	response *batchResponse
-	memory   *requestMemory
+	held     *reservation // nil for a small response
 }
 
 // receive starts requests until the stream ends, and returns why it ended.
@@ -177,9 +177,9 @@ func (b *batchSession) assign(p pendingRequest) {
 // run executes one request and queues its response.
 func (b *batchSession) run(p pendingRequest) {
 	defer func() { <-b.inFlight }()
-	resp, memory := b.server.dispatch(p.limit.ctx, p.command)
+	resp, held := b.server.dispatch(p.limit.ctx, p.command)
 	p.limit.release()
-	b.responses <- pendingResponse{p.id, resp, memory}
+	b.responses <- pendingResponse{p.id, resp, held}
 }
 
 // sharedLimit is one timer for consecutive requests of a frame that have the same execution limit. Usually that is the whole frame.
@@ -216,27 +216,30 @@ func (b *batchSession) send() {
 		if len(b.inFlight) > 1 {
 			runtime.Gosched() // one sync completes many requests, and they should share a frame
 		}
-		frame, memory := b.gather(first)
-		if broken {
-			for _, m := range memory {
-				m.release()
-			}
-			continue
+		frame, held := b.gather(first)
+		if !broken {
+			broken = b.stream.SendMsg(untilSent(frame, held...)) != nil
+			b.server.metrics.frame.Observe(float64(len(frame.Responses)))
 		}
-		broken = b.stream.SendMsg(untilTaken(frame, memory...)) != nil
-		b.server.metrics.frame.Observe(float64(len(frame.Responses)))
+		if broken {
+			for _, r := range held {
+				r.release()
+			}
+		}
 	}
 }
 
 // gather builds a frame from first and all other responses that are ready. It never waits: while a frame is being sent, the responses
 // for the next one gather by themselves.
-func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, memory []*requestMemory) {
+func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, held []*reservation) {
 	frame = &tikvpb.BatchCommandsResponse{}
 	size := 0
 	for next, more := first, true; more; {
 		frame.Responses = append(frame.Responses, next.response)
 		frame.RequestIds = append(frame.RequestIds, next.id)
-		memory = append(memory, next.memory)
+		if next.held != nil {
+			held = append(held, next.held)
+		}
 		size += proto.Size(next.response)
 		if len(frame.Responses) == frameResponses || size >= frameBytes {
 			break
@@ -247,5 +250,5 @@ func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommand
 			more = false
 		}
 	}
-	return frame, memory
+	return frame, held
 }

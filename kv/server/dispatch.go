@@ -16,24 +16,24 @@ type (
 	batchResponse = tikvpb.BatchCommandsResponse_Response
 )
 
-// dispatch runs one request of a frame. The response has the type that belongs to the request. The returned memory stays reserved
-// until the response is sent. The error of a failed request is in the response. For an unknown command the response is empty.
-func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *requestMemory) {
+// dispatch runs one request of a frame. The response has the type that belongs to the request. The reservation is that of
+// serve. The error of a failed request is in the response. For an unknown command the response is empty.
+func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
-		return resp, &requestMemory{}
+		return resp, nil
 	}
-	answer, memory, err := s.serve(ctx, string(c.field.Name()), c.message,
+	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message,
 		func(ctx context.Context) (any, error) { return s.route(ctx, c.request) })
 	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
 		resp.ProtoReflect().Set(field, protoreflect.ValueOfMessage(answer.ProtoReflect()))
-		return resp, memory
+		return resp, held
 	case field != nil:
 		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}
-	return resp, &requestMemory{}
+	return resp, nil
 }
 
 var (

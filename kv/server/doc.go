@@ -19,8 +19,8 @@
 //     ends.
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic is a broken invariant: it ends the process.
-//  7. Requests in progress, messages, and the memory for responses are bounded. Large responses wait for memory, small ones
-//     don't.
+//  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads wait for memory, and no
+//     handler runs twice.
 //  8. A request that waits for the lock of a transaction holds no latch, and its wait is bounded.
 //
 // # What it leaves out

@@ -15,6 +15,8 @@ const (
 	// maxMessageSize bounds a message, in bytes. Clients put up to 128 requests into a frame without regard to their sizes, and a
 	// frame above the limit breaks the stream with all requests on it. So it is far above the largest value.
 	maxMessageSize = 64 << 20
+	// maxResponseBytes bounds a response, so that it fits into a frame that has others already.
+	maxResponseBytes = maxMessageSize - 2*frameBytes
 	// connectionStreams bounds the calls of one connection whose responses the client has not received yet. It is TiKV's default.
 	connectionStreams = 1024
 	// callWorkers is the number of goroutines that are reused for unary calls, and for the requests of each stream.
@@ -34,7 +36,7 @@ func (s *Server) GRPCOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		codec.ServerOption(),
 		grpc.UnaryInterceptor(s.interceptUnary),
-		grpc.StatsHandler(connectionStats{s.memory}),
+		grpc.StatsHandler(connectionStats{}),
 		grpc.MaxRecvMsgSize(maxMessageSize),
 		grpc.MaxSendMsgSize(maxMessageSize),
 		grpc.MaxConcurrentStreams(connectionStreams),

@@ -52,6 +52,7 @@ func (c *clock) now() time.Time { return time.Unix(c.seconds.Load(), 0) }
 type testServer struct {
 	t      *testing.T
 	server *Server
+	conn   *grpc.ClientConn
 	kv     tikvpb.TikvClient
 	stop   func()
 }
@@ -74,7 +75,7 @@ func serve(t *testing.T, server *Server) *testServer {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageSize), grpc.MaxCallSendMsgSize(maxMessageSize)))
 	require.NoError(t, err)
-	srv.kv = tikvpb.NewTikvClient(conn)
+	srv.conn, srv.kv = conn, tikvpb.NewTikvClient(conn)
 	srv.stop = func() {
 		srv.server.Stop()
 		g.GracefulStop()

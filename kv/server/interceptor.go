@@ -5,6 +5,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"runtime/debug"
 	"time"
@@ -15,15 +16,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raw"
 	"tinykv/proto/tikvpb"
 )
 
 // handler is a call with its request.
 type handler func(ctx context.Context) (any, error)
 
-// serve runs a request within the limits of the process. The returned memory stays reserved until the response is sent. Errors:
-// errTooManyRequests, errDeadlineExceeded, those of the handler.
-func (s *Server) serve(ctx context.Context, method string, req any, h handler) (resp proto.Message, m *requestMemory, err error) {
+// serve runs a request within the limits of the process. A large response comes with a reservation, which the caller releases when the
+// response is sent. Errors: errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, those of the handler.
+func (s *Server) serve(ctx context.Context, method string, req any, h handler) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
 	select {
@@ -36,20 +38,24 @@ func (s *Server) serve(ctx context.Context, method string, req any, h handler) (
 	defer s.metrics.running.Dec()
 	defer s.logPanic(method)
 
-	m = s.memory.newRequest(ctx)
-	answer, err := h(withMemory(ctx, m))
-	if m.exhausted {
-		if err = m.restart(ctx); err == nil {
-			answer, err = h(withMemory(ctx, m))
-		}
+	ctx, held = s.memory.reserve(ctx, req)
+	answer, err := h(ctx)
+	size := 0
+	if err == nil && held.held() {
+		size = proto.Size(answer.(proto.Message))
+	}
+	if size > maxResponseBytes { // the pairs are within their limit, but millions of tiny ones take more space in a message
+		err = fmt.Errorf("%w: a response of %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
 	}
 	if err != nil {
-		m.release()
+		held.release()
 		return nil, nil, s.failed(ctx, method, err)
 	}
-	resp = answer.(proto.Message)
-	m.keep(resp)
-	return resp, m, nil
+	if size <= smallBytes {
+		held.release()
+		held = nil
+	}
+	return answer.(proto.Message), held, nil
 }
 
 // failed returns the error to report for a failed request, and logs it if it is a disk error.
@@ -86,9 +92,12 @@ func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnarySe
 	method := path.Base(info.FullMethod)
 	ctx, cancel := withExecutionLimit(ctx, contextOf(req).GetMaxExecutionDurationMs())
 	defer cancel()
-	resp, memory, err := s.serve(ctx, method, req, func(ctx context.Context) (any, error) { return next(ctx, req) })
+	resp, held, err := s.serve(ctx, method, req, func(ctx context.Context) (any, error) { return next(ctx, req) })
+	if held != nil {
+		return untilSent(resp, held), nil
+	}
 	if err == nil {
-		return untilTaken(resp, memory), nil
+		return resp, nil
 	}
 	if status := toStatus(err); status != nil {
 		return nil, status

@@ -1,281 +1,207 @@
-// Memory for responses: how much of it the process takes, and which request waits.
+// The limit on the memory of responses.
 //
-//	read ──► reserve, before each copy ──► response ──► encoded ──► taken by the client ──► released
-//	  ▲              │ nothing left
-//	  └── wait in line, read again
+//	read ──► more than smallBytes? ──► wait for a slot ──► read on ──► gRPC has sent the response ──► free the slot
 //
-// Each response is bounded, and so is the number of requests, but their product is more than a machine has. So all large
-// responses share a quota. Small ones need no reservation and never wait for large ones.
+// Each response is bounded, and so is the number of requests, but their product is more than a machine has. So only a few large
+// responses exist at a time, each in a slot. A read waits for its slot in place and keeps its snapshot: no handler runs twice.
 //
-// A request never waits for memory while it holds a reservation or a latch: it releases both, waits, and starts again.
+// A write never waits here, because it holds latches. Two writes can return values. They are refused before they write anything
+// if clients have yet to receive too many such values.
 
 package server
 
 import (
 	"context"
-	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/protobuf/proto"
 
-	"tinykv/kv/raw"
+	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/server/codec"
+	"tinykv/proto/kvrpcpb"
 )
 
 const (
-	// responseBytes bounds all large responses together: four of the largest.
-	responseBytes = 4 * raw.MaxResultSize
-	// unreservedBytes is what a request may hold without a reservation. For all requests together it is 128 MiB.
-	unreservedBytes = 32 << 10
-	// maxReservation is the most that one request reserves: a scan may read one value more than it returns.
-	maxReservation = raw.MaxResultSize + raw.MaxValueSize
-	// reservationStep is how much a request reserves at once while its response grows.
-	reservationStep = 1 << 20
-	// minReaders is how many requests may read at once on a machine with few processors.
-	minReaders = 16
+	// smallBytes is the size up to which a response needs no slot.
+	smallBytes = 64 << 10
+	// responseSlots bounds the large responses of the process: 256 MiB if all have the largest size.
+	responseSlots = 8
+	// connectionSlots is the share of one connection, so that a client that doesn't receive its responses leaves slots to others.
+	connectionSlots = 2
+	// maxProbes bounds the calls to the engine by reads without a slot. Each may load a large value: only then its size is known.
+	maxProbes = 16
+	// maxWaiting bounds the reads that wait for a slot, so that they leave room for other requests.
+	maxWaiting = defaultMaxRequests / 2
+	// maxReturnedBytes bounds the values in the large responses of writes.
+	maxReturnedBytes = 128 << 20
 )
 
-// responseMemory is the memory that all responses of the process share.
+// errNoMemory refuses a request that has had no effect.
+var errNoMemory = &region.BusyError{Reason: "too many large responses in progress"}
+
+// responseMemory is what all requests of the process share.
 type responseMemory struct {
-	bytes int64
-	quota *semaphore.Weighted // of bytes
-	most  int64               // the largest reservation of one request
-	// readers has one element for each request that reads. Such a request may hold one value for which it has no reservation
-	// yet: its size is known only when it was read.
-	readers chan struct{}
-	// direct is for requests that came without a connection.
-	direct *connectionMemory
+	slots, probes *semaphore.Weighted
+	waiting       atomic.Int64 // see maxWaiting
+	returned      atomic.Int64 // see maxReturnedBytes
 }
 
-func newResponseMemory(bytes int64) *responseMemory {
-	m := &responseMemory{
-		bytes: bytes, quota: semaphore.NewWeighted(bytes), most: min(maxReservation, bytes/2),
-		readers: make(chan struct{}, max(minReaders, 2*runtime.GOMAXPROCS(0))),
+func newResponseMemory() *responseMemory {
+	return &responseMemory{slots: semaphore.NewWeighted(responseSlots), probes: semaphore.NewWeighted(maxProbes)}
+}
+
+// A reservation is the memory of one response. Requests whose responses are always small have none: it is nil.
+type reservation struct {
+	memory       *responseMemory
+	conn         *connection
+	write        bool // the request must not wait
+	keys, values bool // what the response contains of the pairs that the request reads
+
+	bytes    int   // of the response so far
+	slot     bool  // a read has its slot
+	returned int64 // a write's part of memory.returned
+	released sync.Once
+}
+
+type reservationKey struct{}
+
+// reserve returns the reservation for a request, and a context that has it.
+func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context, *reservation) {
+	conn, ok := ctx.Value(connectionKey{}).(*connection)
+	if !ok {
+		return ctx, nil // its response is not sent
 	}
-	m.direct = m.newConnection()
-	return m
-}
-
-// connectionMemory is the memory that the responses on one connection hold. A connection gets no more than half of the memory, so
-// that a client that doesn't read its responses leaves the rest to others.
-type connectionMemory struct {
-	all   *responseMemory
-	quota *semaphore.Weighted
-
-	mu     sync.Mutex // guards all below
-	held   int64
-	closed bool
-}
-
-func (m *responseMemory) newConnection() *connectionMemory {
-	return &connectionMemory{all: m, quota: semaphore.NewWeighted(m.bytes / 2)}
-}
-
-// acquire waits for n bytes. Error: that of ctx.
-func (c *connectionMemory) acquire(ctx context.Context, n int64) error {
-	if err := c.quota.Acquire(ctx, n); err != nil {
-		return err
+	var r *reservation
+	switch req := req.(type) {
+	case interface{ GetKeyOnly() bool }: // the scans
+		r = &reservation{keys: true, values: !req.GetKeyOnly()}
+	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest,
+		*kvrpcpb.ScanLockRequest, *kvrpcpb.MvccGetByKeyRequest, *kvrpcpb.MvccGetByStartTsRequest:
+		r = &reservation{keys: true, values: true}
+	case *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
+		r = &reservation{}
+	case *kvrpcpb.RawCASRequest, *kvrpcpb.PessimisticLockRequest:
+		r = &reservation{write: true}
+	default:
+		return ctx, nil
 	}
-	if err := c.all.quota.Acquire(ctx, n); err != nil {
-		c.quota.Release(n)
-		return err
-	}
-	c.hold(n)
-	return nil
+	r.memory, r.conn = m, conn
+	return context.WithValue(ctx, reservationKey{}, r), r
 }
 
-// tryAcquire takes n bytes if they are free and no other request waits for memory.
-func (c *connectionMemory) tryAcquire(n int64) bool {
-	if !c.quota.TryAcquire(n) {
-		return false
+// needsSlot reports whether the request has to ask before it reads more.
+func (r *reservation) needsSlot() bool { return r != nil && !r.write && !r.slot }
+
+// count counts a pair of a read without a slot. It reports false if the read is large now and no slot is free. Then the caller
+// must drop the value and call wait.
+func (r *reservation) count(cf engine.CF, key, value []byte) bool {
+	if r.keys {
+		r.bytes += len(key)
 	}
-	if !c.all.quota.TryAcquire(n) {
-		c.quota.Release(n)
-		return false
+	if r.values || cf == engine.Lock || len(value) > smallBytes { // a large value takes memory even if it is not returned
+		r.bytes += len(value)
 	}
-	c.hold(n)
-	return true
+	if r.bytes <= smallBytes {
+		return true
+	}
+	if r.conn.slots.TryAcquire(1) {
+		if r.slot = r.memory.slots.TryAcquire(1); !r.slot {
+			r.conn.slots.Release(1)
+		}
+	}
+	return r.slot
 }
 
-func (c *connectionMemory) hold(n int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		c.all.quota.Release(n)
-		return
-	}
-	c.held += n
-}
-
-func (c *connectionMemory) release(n int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.quota.Release(n)
-	if c.closed {
-		return
-	}
-	c.held -= n
-	c.all.quota.Release(n)
-}
-
-// close releases everything: gRPC drops the responses to a broken connection silently.
-func (c *connectionMemory) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	c.all.quota.Release(c.held)
-}
-
-// requestMemory is what one request holds. It belongs to the goroutine that works on the request.
-type requestMemory struct {
-	connection *connectionMemory
-	used       int64 // read so far
-	reserved   int64
-	exhausted  bool // a reservation failed: the request must wait and start again
-	reading    int  // Gets and iterators in progress
-	streaming  bool // the response contains none of the pairs that the request reads
-}
-
-type (
-	connectionKey    struct{}
-	requestMemoryKey struct{}
-)
-
-// newRequest returns the memory of a request that ctx belongs to.
-func (m *responseMemory) newRequest(ctx context.Context) *requestMemory {
-	if c, ok := ctx.Value(connectionKey{}).(*connectionMemory); ok {
-		return &requestMemory{connection: c}
-	}
-	return &requestMemory{connection: m.direct}
-}
-
-func withMemory(ctx context.Context, m *requestMemory) context.Context {
-	return context.WithValue(ctx, requestMemoryKey{}, m)
-}
-
-// memoryOf returns the memory of the request that ctx belongs to, or nil for the process's own background work.
-func memoryOf(ctx context.Context) *requestMemory {
-	m, _ := ctx.Value(requestMemoryKey{}).(*requestMemory)
-	return m
-}
-
-// errNoMemory ends the first attempt of a request. No client gets to see it.
-var errNoMemory = &region.BusyError{Reason: "no memory for a large response"}
-
-// reserve takes memory for n more bytes. Error: errNoMemory; then the request must end.
-func (m *requestMemory) reserve(n int) error {
-	if m == nil {
-		return nil
-	}
-	if m.streaming {
-		m.used = max(m.used, int64(n))
-	} else {
-		m.used += int64(n)
-	}
-	most := m.connection.all.most
-	need := min(m.used, most)
-	if need <= unreservedBytes || need <= m.reserved {
-		return nil
-	}
-	grow := min(max(need-m.reserved, reservationStep), most-m.reserved)
-	if !m.connection.tryAcquire(grow) {
-		m.exhausted = true
+// wait waits in line for a slot. Errors: errNoMemory, that of ctx.
+func (r *reservation) wait(ctx context.Context) error {
+	defer r.memory.waiting.Add(-1)
+	if r.memory.waiting.Add(1) > maxWaiting {
 		return errNoMemory
 	}
-	m.reserved += grow
-	return nil
-}
-
-// restart releases everything, and waits until the request gets the largest possible reservation. Error: that of ctx.
-func (m *requestMemory) restart(ctx context.Context) error {
-	m.release()
-	most := m.connection.all.most
-	if err := m.connection.acquire(ctx, most); err != nil {
+	if err := r.conn.slots.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	m.reserved, m.used, m.exhausted = most, 0, false
+	if err := r.memory.slots.Acquire(ctx, 1); err != nil {
+		r.conn.slots.Release(1)
+		return err
+	}
+	r.slot = true
 	return nil
 }
 
-// keep releases what the response doesn't need.
-func (m *requestMemory) keep(resp proto.Message) {
-	if m.reserved == 0 {
+// countReturned counts a value that a write has read in order to return it. Error: errNoMemory.
+func (r *reservation) countReturned(cf engine.CF, value []byte) error {
+	if r == nil || !r.write || cf == engine.Lock {
+		return nil
+	}
+	if r.bytes += len(value); r.bytes <= smallBytes {
+		return nil
+	}
+	r.returned += int64(len(value))
+	if r.memory.returned.Add(int64(len(value))) > maxReturnedBytes {
+		return errNoMemory
+	}
+	return nil
+}
+
+// held reports whether there is anything to release.
+func (r *reservation) held() bool { return r != nil && (r.slot || r.returned > 0) }
+
+// release frees the memory after the handler has returned. Any goroutine may call it, any number of times.
+func (r *reservation) release() {
+	if !r.held() {
 		return
 	}
-	size := int64(proto.Size(resp))
-	if size <= unreservedBytes {
-		size = 0
-	}
-	if extra := m.reserved - size; extra > 0 {
-		m.reserved = size
-		m.connection.release(extra)
-	}
+	r.released.Do(func() {
+		r.memory.returned.Add(-r.returned)
+		if r.slot {
+			r.memory.slots.Release(1)
+			r.conn.slots.Release(1)
+		}
+	})
 }
 
-// release releases everything. It may be called again.
-func (m *requestMemory) release() {
-	if m.reserved > 0 {
-		m.connection.release(m.reserved)
-		m.reserved = 0
-	}
-}
-
-// untilTaken wraps a message for gRPC, so that the memory is released when the client has received the message.
-func untilTaken(message proto.Message, memory ...*requestMemory) any {
-	reserved := false
-	for _, m := range memory {
-		reserved = reserved || m.reserved > 0
-	}
-	if !reserved {
+// untilSent wraps a message for gRPC, so that the reservations of its responses are released when gRPC has sent it. They must be held.
+func untilSent(message proto.Message, held ...*reservation) any {
+	if len(held) == 0 {
 		return message
 	}
-	return &codec.Response{Message: message, Release: func() {
-		for _, m := range memory {
-			m.release()
-		}
-	}}
-}
-
-// beginRead waits until the request may read. Calls nest: a request counts once. Error: why ctx ended.
-func (m *requestMemory) beginRead(ctx context.Context) error {
-	if m != nil && m.reading == 0 {
-		select {
-		case m.connection.all.readers <- struct{}{}:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+	release := func() {
+		for _, r := range held {
+			r.release()
 		}
 	}
-	if m != nil {
-		m.reading++
-	}
-	return nil
+	stop := context.AfterFunc(held[0].conn.ctx, release) // gRPC drops the messages of a broken connection silently
+	return &codec.Response{Message: message, Release: func() { stop(); release() }}
 }
 
-// endRead ends what beginRead began.
-func (m *requestMemory) endRead() {
-	if m == nil {
-		return
-	}
-	if m.reading--; m.reading == 0 {
-		<-m.connection.all.readers
-	}
+// connection is a client's connection. Its ctx ends when it is closed.
+type connection struct {
+	slots  *semaphore.Weighted
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
-// connectionStats is a stats.Handler that gives each connection its share of the memory.
-type connectionStats struct{ memory *responseMemory }
+type connectionKey struct{}
+
+// connectionStats is a stats.Handler that tells each request its connection.
+type connectionStats struct{}
 
 // TagConn implements stats.Handler.
-func (s connectionStats) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
-	return context.WithValue(ctx, connectionKey{}, s.memory.newConnection())
+func (connectionStats) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+	c := &connection{slots: semaphore.NewWeighted(connectionSlots)}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return context.WithValue(ctx, connectionKey{}, c)
 }
 
 // HandleConn implements stats.Handler.
-func (s connectionStats) HandleConn(ctx context.Context, event stats.ConnStats) {
+func (connectionStats) HandleConn(ctx context.Context, event stats.ConnStats) {
 	if _, ended := event.(*stats.ConnEnd); ended {
-		ctx.Value(connectionKey{}).(*connectionMemory).close()
+		ctx.Value(connectionKey{}).(*connection).cancel()
 	}
 }
 

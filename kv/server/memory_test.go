@@ -1,164 +1,326 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
+	"tinykv/kv/engine"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 
-// idle reports whether all memory is free.
-func (m *responseMemory) idle() bool {
-	if !m.quota.TryAcquire(m.bytes) {
-		return false
-	}
-	m.quota.Release(m.bytes)
-	return true
+// largeBytes is the size of a value that needs a slot, and that is more than a client receives without reading it.
+const largeBytes = 4 * smallBytes
+
+// countingStorage counts snapshots and writes.
+type countingStorage struct {
+	engineStorage
+	snapshots, writes atomic.Int64
 }
 
-func TestConnectionGetsHalfOfTheMemory(t *testing.T) {
-	m := newResponseMemory(100)
-	one, other := m.newConnection(), m.newConnection()
-	assert.True(t, one.tryAcquire(50))
-	assert.False(t, one.tryAcquire(1))
-	assert.True(t, other.tryAcquire(50))
-	assert.False(t, m.newConnection().tryAcquire(1))
-	one.release(50)
-	one.close()
-	other.close()
-	other.release(50) // a release after close
-	assert.True(t, m.idle())
+func (s *countingStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
+	s.snapshots.Add(1)
+	return s.engineStorage.Snapshot(ctx, rc)
 }
 
-func TestRequestRestartsWhenMemoryIsExhausted(t *testing.T) {
+func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.Batch) error {
+	s.writes.Add(1)
+	return s.engineStorage.Write(ctx, rc, b)
+}
+
+// withLargeValue runs f in virtual time, with a server that has a large value under the key "large", raw and committed at 2.
+// Afterwards all memory must be free.
+func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage *countingStorage)) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newResponseMemory(8 << 20)
-		holder, waiter, small := m.newRequest(t.Context()), m.newRequest(t.Context()), m.newRequest(t.Context())
-		require.NoError(t, holder.reserve(4<<20))
-		assert.ErrorIs(t, waiter.reserve(unreservedBytes+1), errNoMemory, "the connection has used its share")
-		assert.True(t, waiter.exhausted)
-		assert.NoError(t, small.reserve(unreservedBytes), "a small response needs no reservation")
-		restarted := false
-		go func() {
-			assert.NoError(t, waiter.restart(t.Context()))
-			restarted = true
-		}()
+		storage := &countingStorage{}
+		storage.engineStorage, _ = newEngineStorage(t)
+		srv := newTestServer(t, storage, Options{Timestamp: func(context.Context) (uint64, error) { return 1, nil }})
+		key, value := []byte("large"), make([]byte, largeBytes)
+		must(srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: key, Value: value}))
+		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
+			StartVersion: 1, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: value}},
+		}))
+		srv.commit(1, 2, "large")
+		storage.snapshots.Store(0)
+		storage.writes.Store(0)
+		f(t, srv, storage)
 		synctest.Wait()
-		assert.False(t, restarted)
-		holder.release()
-		synctest.Wait()
-		require.True(t, restarted)
-		assert.NoError(t, waiter.reserve(4<<20))
-		assert.NoError(t, waiter.reserve(4<<20), "a request reserves at most the size of the largest response")
-		waiter.keep(&kvrpcpb.RawGetResponse{Value: make([]byte, 1<<20)})
-		assert.Less(t, waiter.reserved, int64(1<<20+100))
-		waiter.keep(&kvrpcpb.RawGetResponse{})
-		assert.True(t, m.idle())
+		assert.True(t, srv.server.memory.slots.TryAcquire(responseSlots), "a slot was not freed")
+		assert.Zero(t, srv.server.memory.returned.Load(), "the values of a write were not released")
 	})
 }
 
-func TestRestartEndsWithItsContext(t *testing.T) {
-	m := newResponseMemory(8 << 20)
-	require.True(t, m.direct.tryAcquire(4<<20))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	assert.ErrorIs(t, m.newRequest(ctx).restart(ctx), context.Canceled)
-	m.direct.release(4 << 20)
-	assert.True(t, m.idle())
-}
-
-// newLargeServer returns a server with memory for four responses, and pairs that each need a large response.
-func newLargeServer(t *testing.T) *testServer {
-	storage, _ := newEngineStorage(t)
-	server := New(storage, Options{})
-	server.memory = newResponseMemory(4 << 20)
-	srv := serve(t, server)
-	for i := range 4 {
-		_, err := srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 1<<20-100)})
-		require.NoError(t, err)
+// must returns a response. A call in these tests can fail only by its deadline: then it has waited for memory.
+func must[T any](resp T, err error) T {
+	if err != nil {
+		panic(fmt.Sprint("wanted a response, got ", err))
 	}
-	return srv
+	return resp
 }
 
-func (srv *testServer) waitUntilIdle() {
-	assert.Eventually(srv.t, srv.server.memory.idle, testTimeout, time.Millisecond, "memory of a response was not released")
+// takeSlots takes all slots, as large reads of other clients do.
+func (srv *testServer) takeSlots() (release func()) {
+	require.True(srv.t, srv.server.memory.slots.TryAcquire(responseSlots))
+	return func() { srv.server.memory.slots.Release(responseSlots) }
 }
 
-func TestLargeReadsQueueAndReleaseTheirMemory(t *testing.T) {
-	srv := newLargeServer(t)
-	var wait sync.WaitGroup
-	for i := range 32 {
-		key := fmt.Append(nil, i%4)
-		wait.Go(func() {
-			resp, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: key})
-			if assert.NoError(t, err) {
-				assert.Len(t, resp.GetValue(), 1<<20-100)
-			}
-		})
-		wait.Go(func() {
-			resp, err := srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Limit: 2})
-			if assert.NoError(t, err) {
-				assert.Len(t, resp.GetKvs(), 2)
-			}
-		})
-		wait.Go(func() {
-			resp, err := srv.kv.RawBatchGet(srv.ctx(), &kvrpcpb.RawBatchGetRequest{Keys: [][]byte{key, key}})
-			if assert.NoError(t, err) {
-				assert.Len(t, resp.GetPairs(), 2)
-			}
-		})
-		wait.Go(func() {
-			resp, err := srv.kv.RawCompareAndSwap(srv.ctx(), &kvrpcpb.RawCASRequest{Key: key, PreviousNotExist: true})
-			if assert.NoError(t, err) {
-				assert.Len(t, resp.GetPreviousValue(), 1<<20-100)
-			}
-		})
-		wait.Go(func() {
-			resp, err := srv.kv.RawChecksum(srv.ctx(), &kvrpcpb.RawChecksumRequest{Ranges: []*kvrpcpb.KeyRange{{}}})
-			if assert.NoError(t, err) {
-				assert.Equal(t, uint64(4), resp.GetTotalKvs())
-			}
-		})
+// rows returns n mutations from a number on, and their keys.
+func rows(first, n int, value []byte) (mutations []*kvrpcpb.Mutation, keys [][]byte) {
+	for i := range n {
+		keys = append(keys, fmt.Appendf(nil, "%05d", first+i))
+		mutations = append(mutations, &kvrpcpb.Mutation{Key: keys[i], Value: value})
 	}
-	wait.Wait()
-	srv.waitUntilIdle()
+	return mutations, keys
+}
+
+func TestOnePhaseCommitRunsOnceWithoutMemory(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
+		defer srv.takeSlots()()
+		for round := range uint64(2) { // the second one reads the versions of the first
+			mutations, keys := rows(0, 1000, make([]byte, 200))
+			resp := must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
+				Context:      &kvrpcpb.Context{MaxExecutionDurationMs: 1000},
+				StartVersion: 10 + 10*round, PrimaryLock: keys[0], Mutations: mutations, TryOnePc: true,
+			}))
+			require.Nil(t, resp.GetRegionError())
+			assert.NotZero(t, resp.GetOnePcCommitTs())
+		}
+		assert.EqualValues(t, 2, storage.snapshots.Load())
+		assert.EqualValues(t, 2, storage.writes.Load())
+	})
+}
+
+func TestCommitsOfALargeTransactionDontWaitForMemory(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
+		defer srv.takeSlots()()
+		const parts, each = 2 * responseSlots, 100
+		primary := make([]byte, 1<<10) // so each commit reads more than smallBytes of locks
+		var wait sync.WaitGroup
+		for part := range parts {
+			wait.Go(func() {
+				mutations, keys := rows(part*each, each, make([]byte, 1000))
+				must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{StartVersion: 10, PrimaryLock: primary, Mutations: mutations}))
+				resp := must(srv.kv.KvCommit(srv.ctx(), &kvrpcpb.CommitRequest{StartVersion: 10, CommitVersion: 11, Keys: keys}))
+				assert.Nil(t, resp.GetRegionError())
+				assert.Nil(t, resp.GetError())
+			})
+		}
+		wait.Wait()
+		assert.EqualValues(t, 2*parts, storage.writes.Load())
+	})
+}
+
+func TestSmallReadsDontWaitForMemory(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
+		defer srv.takeSlots()()
+		var pairs []*kvrpcpb.KvPair
+		for i := range 100 {
+			pairs = append(pairs, &kvrpcpb.KvPair{Key: fmt.Append(nil, i), Value: make([]byte, smallBytes/2)})
+		}
+		must(srv.kv.RawBatchPut(srv.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: pairs}))
+		assert.NotEmpty(t, must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("1")})).GetValue())
+		assert.Len(t, must(srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Limit: 100, KeyOnly: true})).GetKvs(), 100)
+		sum := must(srv.kv.RawChecksum(srv.ctx(), &kvrpcpb.RawChecksumRequest{Ranges: []*kvrpcpb.KeyRange{{EndKey: []byte("a")}}}))
+		assert.EqualValues(t, 100, sum.GetTotalKvs())
+	})
+}
+
+// call returns a function that makes a unary call.
+func call[Req any, Resp proto.Message](
+	srv *testServer, method func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req,
+) func() proto.Message {
+	return func() proto.Message { return must(method(srv.ctx(), req)) }
+}
+
+func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
+		mutations, _ := rows(0, 20, nil)
+		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
+			StartVersion: 3, PrimaryLock: make([]byte, txn.MaxKeySize), Mutations: mutations,
+		}))
+		kv, key := srv.kv, []byte("large")
+		for name, read := range map[string]func() proto.Message{
+			"RawGet":        call(srv, kv.RawGet, &kvrpcpb.RawGetRequest{Key: key}),
+			"RawBatchGet":   call(srv, kv.RawBatchGet, &kvrpcpb.RawBatchGetRequest{Keys: [][]byte{key, key}}),
+			"RawScan":       call(srv, kv.RawScan, &kvrpcpb.RawScanRequest{Limit: 2, Reverse: true}),
+			"RawBatchScan":  call(srv, kv.RawBatchScan, &kvrpcpb.RawBatchScanRequest{EachLimit: 2, Ranges: []*kvrpcpb.KeyRange{{}, {}}}),
+			"Get":           call(srv, kv.KvGet, &kvrpcpb.GetRequest{Key: key, Version: 5}),
+			"BatchGet":      call(srv, kv.KvBatchGet, &kvrpcpb.BatchGetRequest{Keys: [][]byte{key}, Version: 5}),
+			"Scan":          call(srv, kv.KvScan, &kvrpcpb.ScanRequest{StartKey: key, Limit: 2, Version: 5}),
+			"Scan of locks": call(srv, kv.KvScan, &kvrpcpb.ScanRequest{Limit: 20, Version: 5, KeyOnly: true}),
+			"ScanLock":      call(srv, kv.KvScanLock, &kvrpcpb.ScanLockRequest{MaxVersion: 5}),
+			"MvccGetByKey":  call(srv, kv.MvccGetByKey, &kvrpcpb.MvccGetByKeyRequest{Key: key}),
+		} {
+			want := read()
+			require.Greater(t, proto.Size(want), smallBytes, name)
+			synctest.Wait()
+			storage.snapshots.Store(0)
+			time.AfterFunc(time.Second, srv.takeSlots())
+			begun := time.Now()
+			assert.True(t, proto.Equal(want, read()), "%s has another response after a wait", name)
+			require.Equal(t, time.Second, time.Since(begun), name)
+			assert.EqualValues(t, 1, storage.snapshots.Load(), name)
+		}
+	})
+}
+
+// The model is the engine's own iterator.
+func TestIteratorContinuesAfterAWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		waits := 0
+		for seed := range uint64(200) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			key := func() []byte { return []byte{byte('a' + random.IntN(12))} }
+			storage, _ := newEngineStorage(t)
+			var batch engine.Batch
+			for range 10 {
+				batch.Put(engine.Raw, key(), make([]byte, random.IntN(smallBytes/4)))
+			}
+			require.NoError(t, storage.Engine.Write(&batch, engine.Buffered))
+			snap := must(storage.Engine.Snapshot())
+			memory := newResponseMemory()
+			require.True(t, memory.slots.TryAcquire(responseSlots))
+			time.AfterFunc(time.Second, func() { memory.slots.Release(1) })
+			ctx, held := memory.reserve(connectionStats{}.TagConn(t.Context(), nil), &kvrpcpb.RawScanRequest{})
+			bounds := engine.IterOptions{Lower: []byte("b"), Upper: []byte("k")}
+			want, got := must(snap.Iterator(engine.Raw, bounds)), must(limited(ctx, snap).Iterator(engine.Raw, bounds))
+			bounds.Lower[0], bounds.Upper[0] = 'a', 'z' // an iterator has its own copies
+			for step := range 40 {
+				target, choice := key(), random.IntN(8)
+				move := func(it engine.Iterator) bool {
+					return []func() bool{it.First, it.Last, it.Next, it.Next, it.Prev, it.Prev,
+						func() bool { return it.SeekGE(target) }, func() bool { return it.SeekLT(target) }}[choice]()
+				}
+				require.Equal(t, move(want), move(got), "seed %d, step %d", seed, step)
+				require.Equal(t, want.Key(), got.Key(), "seed %d, step %d", seed, step)
+				require.True(t, bytes.Equal(want.Value(), got.Value()), "seed %d, step %d: another value", seed, step)
+			}
+			require.NoError(t, got.Close())
+			if held.slot {
+				waits++
+			}
+		}
+		assert.Greater(t, waits, 100)
+	})
+}
+
+func TestWaitForASlotEndsWithItsRequest(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
+		defer srv.takeSlots()()
+		rc := &kvrpcpb.Context{MaxExecutionDurationMs: 1000}
+		for range 2 * connectionSlots {
+			get := must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Context: rc, Key: []byte("large")}))
+			assert.Equal(t, errDeadlineExceeded.Reason, get.GetRegionError().GetServerIsBusy().GetReason())
+			scan := must(srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Context: rc, Limit: 1}))
+			assert.Equal(t, errDeadlineExceeded.Reason, scan.GetRegionError().GetServerIsBusy().GetReason())
+		}
+	})
+}
+
+func TestLineOfReadsIsBounded(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
+		defer srv.takeSlots()()
+		srv.server.memory.waiting.Store(maxWaiting)
+		scan := must(srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Limit: 1}))
+		assert.Equal(t, errNoMemory.Reason, scan.GetRegionError().GetServerIsBusy().GetReason())
+	})
+}
+
+func TestWriteThatReturnsLargeValuesIsRefusedBeforeItWrites(t *testing.T) {
+	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
+		defer srv.takeSlots()()
+		key := []byte("large")
+		swap := &kvrpcpb.RawCASRequest{Key: key, PreviousValue: make([]byte, largeBytes), Value: []byte("new")}
+		lock := &kvrpcpb.PessimisticLockRequest{
+			PrimaryLock: key, StartVersion: 5, ForUpdateTs: 5, Mutations: []*kvrpcpb.Mutation{{Key: key}}, ReturnValues: true,
+		}
+		srv.server.memory.returned.Add(maxReturnedBytes)
+		assert.NotNil(t, must(srv.kv.RawCompareAndSwap(srv.ctx(), swap)).GetRegionError().GetServerIsBusy())
+		assert.NotNil(t, must(srv.kv.KvPessimisticLock(srv.ctx(), lock)).GetRegionError().GetServerIsBusy())
+		assert.Zero(t, storage.writes.Load())
+		srv.server.memory.returned.Add(-maxReturnedBytes)
+		assert.True(t, must(srv.kv.RawCompareAndSwap(srv.ctx(), swap)).GetSucceed(), "a write needs no slot")
+		assert.Len(t, must(srv.kv.KvPessimisticLock(srv.ctx(), lock)).GetValues(), 1, "a write needs no slot")
+	})
 }
 
 func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		srv := newLargeServer(t)
-		ctx, cancel := context.WithCancel(srv.ctx())
-		stream, err := srv.kv.BatchCommands(ctx)
-		require.NoError(t, err)
-		var gets []*batchRequest
-		for range 50 {
-			gets = append(gets, getRequest("1"))
-		}
-		send(t, stream, 1, gets...) // without receiving
-		synctest.Wait()             // each request has its memory, or waits for it
-		require.False(t, srv.server.memory.idle())
-		for range 10 {
-			small, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")})
-			require.NoError(t, err, "small reads must not wait for large ones")
-			assert.True(t, small.GetNotFound())
-		}
-		late, giveUp := context.WithCancel(srv.ctx())
-		time.AfterFunc(time.Second, giveUp)
-		_, err = srv.kv.RawGet(late, &kvrpcpb.RawGetRequest{Key: []byte("1")})
-		assert.Equal(t, codes.Canceled, status.Code(err), "the connection has used its share")
-		cancel()
-		srv.waitUntilIdle()
-		resp, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("1")})
-		require.NoError(t, err)
-		assert.Len(t, resp.GetValue(), 1<<20-100)
-	})
+	for name, closes := range map[string]bool{"the client cancels it": false, "the connection breaks": true} {
+		t.Run(name, func(t *testing.T) {
+			withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
+				ctx, cancel := context.WithCancel(srv.ctx())
+				defer cancel()
+				stream := must(srv.kv.BatchCommands(ctx))
+				for id := range uint64(100) {
+					send(t, stream, id, getRequest("large")) // without receiving
+				}
+				synctest.Wait()
+				slots := srv.server.memory.slots
+				require.True(t, slots.TryAcquire(responseSlots-connectionSlots), "the connection has more than its share")
+				assert.False(t, slots.TryAcquire(1), "the responses hold no slots")
+				slots.Release(responseSlots - connectionSlots)
+				assert.True(t, must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")})).GetNotFound())
+				if closes {
+					require.NoError(t, srv.conn.Close())
+				} else {
+					cancel()
+				}
+				synctest.Wait()
+			})
+		})
+	}
+}
+
+func TestLocksCountTowardsTheSizeOfAResponse(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	primary := make([]byte, txn.MaxKeySize)
+	mutations, keys := rows(0, txn.MaxResultSize/len(primary)+1, nil)
+	for _, key := range keys {
+		var batch engine.Batch
+		mvcc.PutLock(&batch, mvcc.NewKey(key), mvcc.Lock{Kind: mvcc.KindDelete, Primary: primary, StartTS: 1})
+		require.NoError(t, storage.Engine.Write(&batch, engine.Buffered))
+	}
+	for name, refusal := range map[string]*kvrpcpb.KeyError{
+		"Scan":     must(srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 10000, Version: 5})).GetError(),
+		"BatchGet": must(srv.kv.KvBatchGet(srv.ctx(), &kvrpcpb.BatchGetRequest{Keys: keys, Version: 5})).GetError(),
+		"ScanLock": must(srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 5})).GetError(),
+		"CheckSecondaryLocks": must(srv.kv.KvCheckSecondaryLocks(srv.ctx(),
+			&kvrpcpb.CheckSecondaryLocksRequest{Keys: keys, StartVersion: 1})).GetError(),
+	} {
+		assert.Contains(t, refusal.GetAbort(), txn.ErrResultTooLarge.Error(), name)
+	}
+	prewrite := must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{StartVersion: 5, PrimaryLock: keys[0], Mutations: mutations}))
+	require.NotEmpty(t, prewrite.GetErrors())
+	assert.NotNil(t, prewrite.GetErrors()[0].GetLocked())
+	assert.Less(t, proto.Size(prewrite), 2<<20, "a prewrite reports only the first locks")
+}
+
+func TestResponseAboveTheLimitOfAMessageIsRefused(t *testing.T) {
+	server := New(nil, Options{})
+	value := make([]byte, 1<<20)
+	_, _, err := server.serve(connectionStats{}.TagConn(t.Context(), nil), "RawScan", &kvrpcpb.RawScanRequest{},
+		func(ctx context.Context) (any, error) {
+			ctx.Value(reservationKey{}).(*reservation).count(engine.Raw, nil, value)
+			resp := &kvrpcpb.RawScanResponse{}
+			for range maxMessageSize / len(value) {
+				resp.Kvs = append(resp.Kvs, &kvrpcpb.KvPair{Value: value})
+			}
+			return resp, nil
+		})
+	assert.ErrorContains(t, err, txn.ErrResultTooLarge.Error())
+	assert.True(t, server.memory.slots.TryAcquire(responseSlots), "its slot was not freed")
 }

@@ -84,9 +84,6 @@ func (s *Server) RawGetKeyTTL(ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequ
 // snapshot. The protocol has no checksums of other column families.
 func (s *Server) RawChecksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) (*kvrpcpb.RawChecksumResponse, error) {
 	resp := &kvrpcpb.RawChecksumResponse{}
-	if m := memoryOf(ctx); m != nil {
-		m.streaming = true
-	}
 	err := s.read(ctx, req.GetContext(), engine.Default.String(), func(snap engine.Snapshot, cf engine.CF) error {
 		var ranges []region.Range
 		for _, r := range req.GetRanges() {

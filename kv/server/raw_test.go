@@ -176,7 +176,7 @@ func TestScanStopsWhenItsContextEnds(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})
 	var pairs []*kvrpcpb.KvPair
-	for i := range 4 * turnSteps {
+	for i := range 4 * checkSteps {
 		pairs = append(pairs, &kvrpcpb.KvPair{Key: fmt.Appendf(nil, "%05d", i)})
 	}
 	_, err := server.RawBatchPut(t.Context(), &kvrpcpb.RawBatchPutRequest{Pairs: pairs})
@@ -194,7 +194,7 @@ func TestScanStopsWhenItsContextEnds(t *testing.T) {
 			leave(errDeadlineExceeded)
 		}
 	}
-	assert.LessOrEqual(t, seen, turnSteps+1)
+	assert.LessOrEqual(t, seen, checkSteps+1)
 	assert.ErrorIs(t, it.Err(), errDeadlineExceeded)
 	assert.ErrorIs(t, it.Close(), errDeadlineExceeded)
 }

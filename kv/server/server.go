@@ -70,7 +70,7 @@ func New(storage Storage, options Options) *Server {
 		clock:       options.Now,
 		log:         options.Logger,
 		metrics:     options.Metrics,
-		memory:      newResponseMemory(responseBytes),
+		memory:      newResponseMemory(),
 		rawOnly:     options.RawOnly,
 		deadlock:    options.Deadlock,
 		connect:     options.Connect,

@@ -1,24 +1,23 @@
-// A snapshot as one request sees it: its reads end with the request, and count against the memory for responses.
+// A snapshot as one request sees it: its reads end with the request, and wait for a slot when the response becomes large (memory.go).
 
 package server
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 
 	"tinykv/kv/engine"
 )
 
-const (
-	// turnSteps is how many steps an iterator makes before other requests may read.
-	turnSteps = 256
-	// stepBytes is how much of a value counts as a step.
-	stepBytes = 4 << 10
-)
+// checkSteps is how many steps an iterator makes between two checks of its request's context.
+const checkSteps = 256
 
-// limited returns snap for the use of one request. Reads fail with the cause of ctx once that has ended, and with errNoMemory if
-// the response would need more memory than there is; then the request has to end.
+// limited returns snap for the use of one request. Reads fail with the cause of ctx once that has ended. They may wait for memory,
+// or fail with errNoMemory; then the request has to end.
 func limited(ctx context.Context, snap engine.Snapshot) engine.Snapshot {
-	return &limitedSnapshot{Snapshot: snap, ctx: ctx, memory: memoryOf(ctx)}
+	r, _ := ctx.Value(reservationKey{}).(*reservation)
+	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: r}
 }
 
 // termOf returns the term in which this peer led when a request took its snapshot; 0 without replication.
@@ -34,27 +33,46 @@ func termOf(snap engine.Snapshot) uint64 {
 
 type limitedSnapshot struct {
 	engine.Snapshot
-	ctx    context.Context
-	memory *requestMemory
+	ctx         context.Context
+	reservation *reservation // may be nil
+}
+
+// probe makes one call to the engine for a read without a slot. If fits returns false, it has dropped what it loaded: then probe
+// waits for a slot, and the caller must load it again.
+func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
+	probes := s.reservation.memory.probes
+	if err := probes.Acquire(s.ctx, 1); err != nil {
+		return false, err
+	}
+	again = !fits()
+	probes.Release(1)
+	if again {
+		err = s.reservation.wait(s.ctx)
+	}
+	return again && err == nil, err
 }
 
 // Get implements engine.Snapshot.
-func (s *limitedSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
+func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error) {
 	if s.ctx.Err() != nil {
 		return nil, context.Cause(s.ctx)
 	}
-	if err := s.memory.beginRead(s.ctx); err != nil {
+	if s.reservation.needsSlot() {
+		again, stopped := s.probe(func() bool {
+			if value, err = s.Snapshot.Get(cf, key); err != nil || s.reservation.count(cf, key, value) {
+				return true
+			}
+			value = nil
+			return false
+		})
+		if !again {
+			return value, cmp.Or(stopped, err)
+		}
+	}
+	if value, err = s.Snapshot.Get(cf, key); err != nil {
 		return nil, err
 	}
-	defer s.memory.endRead()
-	value, err := s.Snapshot.Get(cf, key)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.memory.reserve(len(key) + len(value)); err != nil {
-		return nil, err
-	}
-	return value, nil
+	return value, s.reservation.countReturned(cf, value)
 }
 
 // Iterator implements engine.Snapshot.
@@ -62,78 +80,90 @@ func (s *limitedSnapshot) Iterator(cf engine.CF, options engine.IterOptions) (en
 	if s.ctx.Err() != nil {
 		return nil, context.Cause(s.ctx)
 	}
-	if err := s.memory.beginRead(s.ctx); err != nil {
-		return nil, err
-	}
 	it, err := s.Snapshot.Iterator(cf, options)
 	if err != nil {
-		s.memory.endRead()
 		return nil, err
 	}
-	return &limitedIterator{Iterator: it, snapshot: s, reading: true}, nil
+	options.Lower, options.Upper = bytes.Clone(options.Lower), bytes.Clone(options.Upper) // move may open it again
+	return &limitedIterator{Iterator: it, snapshot: s, cf: cf, options: options}, nil
 }
 
 type limitedIterator struct {
 	engine.Iterator
 	snapshot *limitedSnapshot
-	steps    int   // of this turn
-	reading  bool  // it is this iterator's turn
+	cf       engine.CF
+	options  engine.IterOptions
+	steps    int
 	stopped  error // why it ended early
 }
 
+// First implements engine.Iterator.
+func (it *limitedIterator) First() bool { return it.move(engine.Iterator.First) }
+
+// Last implements engine.Iterator.
+func (it *limitedIterator) Last() bool { return it.move(engine.Iterator.Last) }
+
 // Next implements engine.Iterator.
-func (it *limitedIterator) Next() bool { return it.step() && it.Iterator.Next() }
+func (it *limitedIterator) Next() bool { return it.move(engine.Iterator.Next) }
 
 // Prev implements engine.Iterator.
-func (it *limitedIterator) Prev() bool { return it.step() && it.Iterator.Prev() }
+func (it *limitedIterator) Prev() bool { return it.move(engine.Iterator.Prev) }
 
-// Value implements engine.Iterator. It reserves memory for a copy. If there is none, the iterator ends at its next step.
-func (it *limitedIterator) Value() []byte {
-	value := it.Iterator.Value()
-	it.steps += len(value) / stepBytes
-	if err := it.snapshot.memory.reserve(len(it.Iterator.Key()) + len(value)); err != nil {
-		it.stopped = err
-	}
-	return value
+// SeekGE implements engine.Iterator.
+func (it *limitedIterator) SeekGE(key []byte) bool {
+	return it.move(func(i engine.Iterator) bool { return i.SeekGE(key) })
 }
+
+// SeekLT implements engine.Iterator.
+func (it *limitedIterator) SeekLT(key []byte) bool {
+	return it.move(func(i engine.Iterator) bool { return i.SeekLT(key) })
+}
+
+// Valid implements engine.Iterator.
+func (it *limitedIterator) Valid() bool { return it.stopped == nil && it.Iterator.Valid() }
 
 // Err implements engine.Iterator.
-func (it *limitedIterator) Err() error {
-	if it.stopped != nil {
-		return it.stopped
-	}
-	return it.Iterator.Err()
-}
+func (it *limitedIterator) Err() error { return cmp.Or(it.stopped, it.Iterator.Err()) }
 
 // Close implements engine.Iterator.
-func (it *limitedIterator) Close() error {
-	if it.reading {
-		it.reading = false
-		it.snapshot.memory.endRead()
+func (it *limitedIterator) Close() error { return cmp.Or(it.stopped, it.Iterator.Close()) }
+
+// move makes one step. An engine's iterator holds its current value, so it is closed while the read waits for a slot.
+func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
+	s := it.snapshot
+	if it.steps++; it.stopped == nil && it.steps%checkSteps == 0 {
+		it.stopped = context.Cause(s.ctx)
 	}
-	err := it.Iterator.Close()
 	if it.stopped != nil {
-		return it.stopped
+		return false
 	}
-	return err
+	if !s.reservation.needsSlot() {
+		return step(it.Iterator)
+	}
+	var key []byte
+	again, err := s.probe(func() bool {
+		if valid = step(it.Iterator); !valid || s.reservation.count(it.cf, it.Key(), it.Value()) {
+			return true
+		}
+		key = bytes.Clone(it.Key())
+		it.stopped, it.Iterator = it.Iterator.Close(), closedIterator{}
+		return false
+	})
+	if it.stopped = cmp.Or(it.stopped, err); it.stopped != nil || !again {
+		return valid && it.stopped == nil
+	}
+	reopened, err := s.Snapshot.Iterator(it.cf, it.options)
+	if it.stopped = err; err != nil {
+		return false
+	}
+	it.Iterator = reopened
+	return reopened.SeekGE(key)
 }
 
-// step reports whether the iterator may move. At the end of its turn it lets other requests read.
-func (it *limitedIterator) step() bool {
-	if it.stopped != nil {
-		return false
-	}
-	if it.steps++; it.steps < turnSteps {
-		return true
-	}
-	it.steps = 0
-	ctx := it.snapshot.ctx
-	if ctx.Err() != nil {
-		it.stopped = context.Cause(ctx)
-		return false
-	}
-	it.snapshot.memory.endRead()
-	it.stopped = it.snapshot.memory.beginRead(ctx)
-	it.reading = it.stopped == nil
-	return it.reading
-}
+// closedIterator replaces an iterator that was closed, so that its memory can be collected. It is never moved.
+type closedIterator struct{ engine.Iterator }
+
+func (closedIterator) Key() []byte   { return nil }
+func (closedIterator) Value() []byte { return nil }
+func (closedIterator) Err() error    { return nil }
+func (closedIterator) Close() error  { return nil }

@@ -5,8 +5,10 @@ package server
 import (
 	"bytes"
 	"context"
+	"fmt"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
@@ -70,7 +72,11 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 			ForUpdateTs: lock.ForUpdateTS, TxnSize: lock.TxnSize, UseAsyncCommit: lock.AsyncCommit, Secondaries: lock.Secondaries,
 		}
 	}
+	size := 0
 	return info, mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
+		if size += len(v.ShortValue); size > txn.MaxResultSize {
+			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB", txn.ErrResultTooLarge, txn.MaxResultSize>>20)
+		}
 		info.Writes = append(info.Writes, &kvrpcpb.MvccWrite{
 			Type: recordTypes[v.Kind], StartTs: v.StartTS, CommitTs: v.CommitTS, ShortValue: v.ShortValue,
 			HasOverlappedRollback: v.OverlappedRollback,
@@ -79,6 +85,7 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 			return true, nil
 		}
 		value, err := reader.LongValue(key, v.StartTS)
+		size += len(value)
 		info.Values = append(info.Values, &kvrpcpb.MvccValue{StartTs: v.StartTS, Value: value})
 		return true, err
 	})

@@ -13,8 +13,13 @@ const (
 	MaxKeySize = 8 << 10
 	// MaxValueSize is the length of the longest value, in bytes, as for raw pairs.
 	MaxValueSize = 6 << 20
-	// MaxResultSize bounds the keys and values that one request returns, in bytes.
+	// MaxResultSize bounds the keys, values and locks that one request returns, in bytes. A lock counts with its primary and its
+	// secondaries.
 	MaxResultSize = 32 << 20
+	// maxLockedBytes is the size at which a prewrite reports no more locks. The client learns the others when it tries again.
+	maxLockedBytes = 1 << 20
+	// lockBytes is what the timestamps and other numbers of a lock count.
+	lockBytes = 64
 )
 
 const (
@@ -23,6 +28,29 @@ const (
 	// MaxTimestamp is the greatest timestamp: the highest bit is never set.
 	MaxTimestamp = math.MaxInt64
 )
+
+// resultSize is the size of a result so far, in bytes.
+type resultSize int
+
+// add counts n bytes. Error: ErrResultTooLarge.
+func (s *resultSize) add(n int) error {
+	if *s += resultSize(n); *s > MaxResultSize {
+		return fmt.Errorf("%w: more than %d MiB, ask for fewer keys", ErrResultTooLarge, MaxResultSize>>20)
+	}
+	return nil
+}
+
+// size returns what a lock counts in a result. e may be nil.
+func (e *KeyIsLockedError) size() int {
+	if e == nil {
+		return 0
+	}
+	n := lockBytes + len(e.Key) + len(e.Lock.Primary)
+	for _, key := range e.Lock.Secondaries {
+		n += len(key)
+	}
+	return n
+}
 
 // checkKey returns an error for a key that no pair can have.
 func checkKey(key []byte) error {

@@ -61,11 +61,25 @@ type PrewriteRequest struct {
 // Prewritten is the result of Prewrite.
 type Prewritten struct {
 	// Locked are the keys that other transactions have locked. If there are any, nothing is written: wait for the others or
-	// resolve their locks, and prewrite again.
+	// resolve their locks, and prewrite again. Locks beyond the first MiB are left out.
 	Locked []*KeyIsLockedError
 
 	MinCommitTS   uint64 // with AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two phases
 	OnePCCommitTS uint64 // with OnePC: the transaction is committed at this timestamp, or 0 if it needs two phases
+}
+
+// lockList collects Prewritten.Locked.
+type lockList struct {
+	locks []*KeyIsLockedError
+	bytes int
+}
+
+// add appends a lock unless the list is full, and returns the list.
+func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
+	if l.bytes < maxLockedBytes {
+		l.locks, l.bytes = append(l.locks, locked), l.bytes+locked.size()
+	}
+	return l.locks
 }
 
 // Prewrite locks the keys of all mutations together with their new values, or none of them. After it has succeeded for all keys
@@ -81,7 +95,8 @@ type Prewritten struct {
 // invalid requests; those of the snapshot.
 //
 // PrewriteRequest.check finds invalid requests, and prewriteKey decides about one key. PrewriteRequest.write builds the result
-// and the batch. PrewriteRequest.repeated is the result for a transaction that is committed already.
+// and the batch. PrewriteRequest.repeated is the result for a transaction that is committed already. A lockList bounds the locks
+// in the result.
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err
@@ -89,6 +104,7 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
 	var result Prewritten
+	var locks lockList
 	var targets []target
 	var failure error
 	for _, m := range req.Mutations {
@@ -99,7 +115,7 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 		case errors.As(err, &committed):
 			return req.repeated(committed.CommitTS), nil, nil
 		case errors.As(err, &locked):
-			result.Locked = append(result.Locked, locked)
+			result.Locked = locks.add(locked)
 		case failure == nil:
 			failure = err
 		}

@@ -6,6 +6,7 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 
 	"tinykv/kv/engine"
@@ -13,16 +14,19 @@ import (
 )
 
 // ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start, inclusive, to end, exclusive,
-// at most limit of them; 0 is no limit. An empty key is no bound. Errors: those of the snapshot.
+// at most limit of them; 0 is no limit. An empty key is no bound. Errors: those of the snapshot; ErrResultTooLarge, because
+// fewer locks than limit would tell the client that there are no more.
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
+	var size resultSize
 	err := mvcc.WalkLocks(snap, mvcc.NewBound(start), mvcc.NewBound(end), func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
 		if lock.StartTS > maxTS {
 			return true, nil
 		}
 		user, err := key.User()
-		found = append(found, &KeyIsLockedError{Key: user, Lock: *lock})
-		return limit == 0 || len(found) < int(limit), err
+		locked := &KeyIsLockedError{Key: user, Lock: *lock}
+		found = append(found, locked)
+		return limit == 0 || len(found) < int(limit), cmp.Or(err, size.add(locked.size()))
 	})
 	if err != nil {
 		return nil, err

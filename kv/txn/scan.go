@@ -4,7 +4,6 @@ package txn
 
 import (
 	"errors"
-	"fmt"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn/mvcc"
@@ -86,7 +85,7 @@ func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visib
 // result collects the pairs of a response.
 type result struct {
 	pairs []Pair
-	size  int // of all keys and values, in bytes
+	size  resultSize
 }
 
 // add appends a pair. An error in the pair fails the whole request, unless it is a KeyIsLockedError. Errors: pair.Err,
@@ -96,8 +95,8 @@ func (r *result) add(pair Pair) error {
 	if pair.Err != nil && !errors.As(pair.Err, &locked) {
 		return pair.Err
 	}
-	if r.size += len(pair.Key) + len(pair.Value); r.size > MaxResultSize {
-		return fmt.Errorf("%w: more than %d bytes after %d pairs", ErrResultTooLarge, MaxResultSize, len(r.pairs))
+	if err := r.size.add(len(pair.Key) + len(pair.Value) + locked.size()); err != nil {
+		return err
 	}
 	r.pairs = append(r.pairs, pair)
 	return nil

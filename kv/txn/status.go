@@ -175,7 +175,7 @@ type SecondaryStatus struct {
 // CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all secondaries and the primary are
 // locked, the transaction is committed at the greatest MinCommitTS of these locks. If one of them is missing, or is only
 // pessimistic, the transaction can't have been committed, and the batch makes sure that it never will be. Errors: ErrEmptyKey,
-// ErrKeyTooLarge, ErrBadTimestamp; those of the snapshot.
+// ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; those of the snapshot.
 func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (SecondaryStatus, *engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return SecondaryStatus{}, nil, err
@@ -184,13 +184,18 @@ func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (S
 	defer reader.Close()
 	batch := &engine.Batch{}
 	var status SecondaryStatus
+	var size resultSize
 	for _, key := range keys {
 		lock, err := reader.Lock(mvcc.NewKey(key))
 		if err != nil {
 			return SecondaryStatus{}, nil, err
 		}
 		if lock != nil && lock.StartTS == startTS && lock.Kind != mvcc.KindPessimistic {
-			status.Locks = append(status.Locks, &KeyIsLockedError{Key: key, Lock: *lock})
+			locked := &KeyIsLockedError{Key: key, Lock: *lock}
+			if err := size.add(locked.size()); err != nil {
+				return SecondaryStatus{}, nil, err
+			}
+			status.Locks = append(status.Locks, locked)
 			continue
 		}
 		err = rollbackKey(reader, batch, key, startTS)
