@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim balance placement crash failover chaos snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
 
 help: ## list the verbs
 	@grep -hE '^[a-z%]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{sub(/%/, "1a", $$1); printf "  make %-10s %s\n", $$1, $$2}'
@@ -63,6 +63,9 @@ failover: ## kill -9 the leader of three schedulers under load, then measure tim
 
 chaos: ## kill, stop and cut off stores while regions split, merge and move, and check what clients saw (ROUNDS=200)
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
+
+reads: ## many gets of 6 MiB at once, and their memory | READS=1000
+	$(GO) test -count=1 -timeout 60m -v -run '^TestLargeReadsTake' ./kv -reads $(or $(READS),1000)
 
 snapshot: ## measure the memory that a large snapshot takes in its sender and its receiver (MIB=256)
 	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
