@@ -1,53 +1,108 @@
-// The picture of the architecture agrees with the code.
+// The graph of the top folders is drawn from the code's imports.
 
 package tinykv_test
 
 import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// arrow finds the imports that the picture shows.
-var arrow = regexp.MustCompile(`(?m)^"([^"]+)" -> "([^"]+)"$`)
+var update = flag.Bool("update", false, "write what is generated from the code, instead of comparing it")
 
-func TestArchitecturePictureShowsTheImports(t *testing.T) {
-	picture, err := os.ReadFile("doc/pictures/architecture.d2")
+func TestFolderGraphShowsTheImports(t *testing.T) {
+	const file = "doc/pictures/folders.svg"
+	want := folderImports(t).draw()
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
+	}
+	got, err := os.ReadFile(file)
 	require.NoError(t, err)
+	require.Equal(t, want, string(got), "%s is out of date: run go test . -run FolderGraph -update", file)
+}
 
-	imports := map[string]map[string]bool{}
+// graph maps each top folder to the top folders that it imports.
+type graph map[string][]string
+
+// topFolder returns the folder that stands for a package in the graph: a folder of kv, or one of the root.
+func topFolder(pkg string) string {
+	parts := strings.Split(pkg, "/")
+	if parts[0] == "kv" && len(parts) > 1 {
+		return "kv/" + parts[1]
+	}
+	return parts[0]
+}
+
+// folderImports returns the imports between the top folders of the product, without the generated code of proto.
+func folderImports(t *testing.T) graph {
+	t.Helper()
+	shown := func(folder string) bool { return !slices.Contains([]string{"labs", "doc", "proto", "kv/tests"}, folder) }
+	g := graph{}
 	for _, file := range sourceFiles(t) {
-		from := boxOf(filepath.ToSlash(filepath.Dir(file)))
-		if imports[from] == nil {
-			imports[from] = map[string]bool{}
+		pkg := filepath.ToSlash(filepath.Dir(file))
+		from := topFolder(pkg)
+		if !shown(from) || strings.HasSuffix(pkg, "test") {
+			continue
 		}
+		imports := g[from]
 		for _, imported := range importsOf(t, file) {
-			if own, isOurs := strings.CutPrefix(imported, module); isOurs {
-				imports[from][boxOf(own)] = true
+			own, isOurs := strings.CutPrefix(imported, module)
+			if to := topFolder(own); isOurs && to != from && shown(to) && !slices.Contains(imports, to) {
+				require.False(t, g.reaches(to, from), "%s: the folders %s and %s import each other", file, from, to)
+				imports = append(imports, to)
+			}
+		}
+		g[from] = imports
+	}
+	return g
+}
+
+// reaches reports whether a chain of one or more imports leads from one folder to the other.
+func (g graph) reaches(from, to string) bool {
+	return slices.ContainsFunc(g[from], func(next string) bool { return next == to || g.reaches(next, to) })
+}
+
+// depth returns the length of the longest chain of imports that starts at a folder.
+func (g graph) depth(folder string) (n int) {
+	for _, next := range g[folder] {
+		n = max(n, 1+g.depth(next))
+	}
+	return n
+}
+
+// draw returns the graph as stairs, each folder above those that it imports. A line runs down from each folder, and branches
+// off to each of its imports that no other import implies. Lines of this shape never cross a name.
+func (g graph) draw() string {
+	const stepX, stepY, boxWidth, boxHeight, margin = 19, 32, 116, 24, 12
+	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int { return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b)) })
+	x := func(row int) int { return margin + row*stepX }
+	y := func(row int) int { return margin + row*stepY }
+	var b strings.Builder
+	width, height := x(len(folders)-1)+boxWidth+margin, y(len(folders)-1)+boxHeight+margin
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d">
+<style>
+svg { --page: #fff; --text: #1b2430; --box: #e8f1fa; --accent: #1f6bb0; background: var(--page); font: 14px ui-monospace, Menlo, Consolas, monospace }
+@media (prefers-color-scheme: dark) { svg { --page: #12161d; --text: #e0e6ee; --box: #1d2f43; --accent: #6cb2f0 } }
+rect { fill: var(--box) } text { fill: var(--text) } circle { fill: var(--accent) } path { fill: none; stroke: var(--accent) }
+</style>
+`, width, height, width*6/5)
+	for i, from := range folders {
+		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="5"/><text x="%d" y="%d">%s</text>`+"\n",
+			x(i), y(i), boxWidth, boxHeight, x(i)+7, y(i)+17, from)
+		for j, to := range folders {
+			if slices.Contains(g[from], to) && !slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) }) {
+				fmt.Fprintf(&b, `<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",
+					x(i)+6, y(i)+boxHeight, y(j)+boxHeight/2, x(j)-1)
 			}
 		}
 	}
-
-	arrows := arrow.FindAllStringSubmatch(string(picture), -1)
-	require.NotEmpty(t, arrows, "the picture has no arrows")
-	for _, a := range arrows {
-		assert.True(t, imports[a[1]][a[2]], "the picture shows that %s imports %s, but it doesn't: run make pictures", a[1], a[2])
-	}
-	for pkg := range imports {
-		if strings.HasPrefix(pkg, "labs") || strings.HasPrefix(pkg, "proto") || strings.HasSuffix(pkg, "test") {
-			continue
-		}
-		assert.Contains(t, string(picture), `"`+pkg+`".class`, "the picture lacks package %s: run make pictures", pkg)
-	}
-}
-
-// boxOf returns the package whose box shows pkg: an internal package shares the box of its parent package.
-func boxOf(pkg string) string {
-	outer, _, _ := strings.Cut(pkg, "/internal")
-	return outer
+	return b.String() + "</svg>\n"
 }
