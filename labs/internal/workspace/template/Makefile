@@ -14,64 +14,69 @@ export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 .DEFAULT_GOAL := help
 .PHONY: help play unit debug test status read book watch study soak replay hint solution catchup update labs FORCE
 
-help: ## list the commands
-	@grep -hE '^[a-z%]+:.*## ' $(firstword $(MAKEFILE_LIST)) | sed -E 's/:[^#]*## /\t/' | \
-		awk -F'\t' '{sub(/%/, "{{.First.ID}}", $$1); printf "  make %-10s %s\n", $$1, $$2}'
+help:
+	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
 
-project%: labs FORCE ## grade a stage; make project{{.First.Project}}: all stages of project {{.First.Project}}
+## Start here
+
+read: labs ## read a handout: make read STAGE={{.First.ID}}
+	@$(call need,read STAGE={{.First.ID}}) $(LABS) read $(STAGE)
+
+project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the whole project
 	@$(LABS) test $*
-
-test: labs ## grade all stages of this workspace
-	@$(LABS) test
 
 status: labs ## points of all stages, and what is not implemented
 	@$(LABS) status
 
-read: labs ## read a handout without its answers: make read STAGE={{.First.ID}}
-	@$(call need,read STAGE={{.First.ID}}) $(LABS) read $(STAGE)
+# Without the segmented log, the stores use the log that you write in 2ba.
+play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
+	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
+	@./bin/kv play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
 book: labs ## read the guide and the handouts in a browser
 	@$(LABS) book
 
+## When you are stuck
+
+hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1 | TIER=2
+	@$(call need,hint STAGE={{.First.ID}}) $(LABS) hint $(STAGE) $(if $(TIER),--tier $(TIER))
+
 watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}}
 	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE)
 
-# Some systems have a NAME in the environment.
-study: labs ## compare a cluster without and with each optimization: make study [NAME=pipelining] [FLAGS='--disk 5ms']
-	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
-
-soak: labs ## run thousands of seeds: make soak STAGE=2aa [SEEDS=10000] [MINUTES=5]
-	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
-
-replay: labs ## replay a failed run: make replay FILE=.labs/soak/...
-	@$(LABS) replay $(if $(FILE),'$(FILE)')
-
-hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1 [TIER=2]
-	@$(call need,hint STAGE={{.First.ID}}) $(LABS) hint $(STAGE) $(if $(TIER),--tier $(TIER))
-
-solution: labs ## replace a stage by the reference's, after asking: make solution STAGE={{.First.ID}}
-	@$(call need,solution STAGE={{.First.ID}}) $(LABS) solution $(STAGE)
-
-catchup: labs ## the same for earlier stages that are not complete: make catchup STAGE={{.Second.ID}} [ALL=1]
-	@$(call need,catchup STAGE={{.Second.ID}}) $(LABS) catchup $(STAGE) $(if $(ALL),--all)
-
-# Without the segmented log, the stores use the log that you write in 2ba.
-play: labs ## run your code: three stores, and a shell that can kill them: make play [ENGINE=badger] [WITH=async-apply]
-	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
-	@./bin/kv play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
-
-unit: labs ## run ordinary Go tests, yours too: make unit PKG=./raft [RUN=TestMine]
+unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine
 	@$(if $(PKG),,echo "say which package: make unit PKG=./raft" >&2; exit 1;) \
 		overlay=$$($(LABS) overlay --current) && $(GO) test -overlay="$$overlay" $(if $(RUN),-v -run '$(RUN)') $(PKG)
 
-debug: labs ## stop at breakpoints, with Delve: make debug PKG=./raft RUN=TestMine
+debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine
 	@$(if $(and $(PKG),$(RUN)),,echo "say which test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
 		PATH="$$PATH:$$($(GO) env GOPATH)/bin"; \
 		command -v dlv >/dev/null || { echo "install Delve: go install github.com/go-delve/delve/cmd/dlv@latest" >&2; exit 1; }; \
 		overlay=$$($(LABS) overlay --current) && \
 		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)'
 
-update: ## bring in new stages, tests and handouts from a clone of TinyKV: make update FROM=../tinykv
+solution: labs ## take the reference's code, after asking: make solution STAGE={{.First.ID}}
+	@$(call need,solution STAGE={{.First.ID}}) $(LABS) solution $(STAGE)
+
+catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.Second.ID}} | ALL=1
+	@$(call need,catchup STAGE={{.Second.ID}}) $(LABS) catchup $(STAGE) $(if $(ALL),--all)
+
+## Going further
+
+test: labs ## grade all stages of this workspace
+	@$(LABS) test
+
+soak: labs ## run thousands of seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=5
+	@$(call need,soak STAGE=2aa) $(LABS) soak $(STAGE) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES))
+
+replay: labs ## replay and explain a failed run: make replay FILE=...
+	@$(LABS) replay $(if $(FILE),'$(FILE)')
+
+# Some systems have a NAME in the environment.
+study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
+	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
+
+update: ## bring in new stages from a clone: make update FROM=../tinykv
 	@$(if $(FROM),,echo "say where your clone of TinyKV is: make update FROM=../tinykv" >&2; exit 1;) \
 		$(MAKE) --no-print-directory -C '$(FROM)' update DIR='$(CURDIR)'
 
