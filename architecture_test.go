@@ -44,7 +44,9 @@ func topFolder(pkg string) string {
 // folderImports returns the imports between the top folders of the product, without the generated code of proto.
 func folderImports(t *testing.T) graph {
 	t.Helper()
-	shown := func(folder string) bool { return !slices.Contains([]string{"labs", "doc", "proto", "kv/tests"}, folder) }
+	shown := func(folder string) bool {
+		return !slices.Contains([]string{"labs", "doc", "proto", "kv/tests"}, folder)
+	}
 	g := graph{}
 	for _, file := range sourceFiles(t) {
 		pkg := filepath.ToSlash(filepath.Dir(file))
