@@ -26,7 +26,10 @@ import (
 // that decide. The main programs import everything that they connect.
 var directions = map[string][]string{
 	"raft":          {},
-	"raft/rafttest": {"raft"},
+	"raft/rafttest": {"raft", "doc/style"},
+
+	"doc/style":   {},
+	"doc/browser": {},
 
 	"proto":          {},
 	"proto/generate": {"proto/..."},
@@ -87,7 +90,7 @@ var directions = map[string][]string{
 	"kv/tools/shell":         {"kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/tools/play":          {"kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
-	"kv/tools/play/page":     {"kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
+	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
 	"kv":                     {"kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
@@ -101,7 +104,7 @@ var directions = map[string][]string{
 	"scheduler/client":              {"scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 	"scheduler":                     {"scheduler/...", "kv/sys/listener", "kv/sys/security"},
 
-	"labs/...":           {"labs/..."},
+	"labs/...":           {"labs/...", "doc/style"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/study/request": {},

@@ -9,10 +9,11 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/tools/browser"
+	"tinykv/doc/browser"
 )
 
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
@@ -46,7 +47,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 
 	open(1280, 3)
 	b.Await(`document.activeElement.className === "cell"`)
-	b.Press("ArrowRight")
+	b.Press(kb.ArrowRight)
 	b.Press("k")
 	b.Await(`state.stores[1].state === "killed"`)
 	b.Screenshot("killed")
@@ -60,6 +61,4 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Screenshot("drain")
 	b.Press("u")
 	b.Await(`!state.stores[1].drain`)
-
-	assert.Empty(t, b.Errors())
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tinykv/doc/style"
 )
 
 // A run as one HTML page that needs no network. This file turns the event log of this simulator or of kv/sim into rows, and the
@@ -55,7 +57,7 @@ func (t *Timeline) HTML() []byte {
 		Rows    []row
 		Omitted int
 	}{t, append(states, rows[omitted:]...), omitted - len(states)})
-	return []byte(strings.Replace(timelinePage, "RUN_AS_JSON", string(data), 1))
+	return []byte(strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data)).Replace(timelinePage))
 }
 
 // FormatState returns the event with the state of a node. The page draws the log, and marks the entries up to committed.

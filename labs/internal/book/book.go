@@ -5,7 +5,7 @@ package book
 import (
 	"bytes"
 	"cmp"
-	"embed"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,16 +15,24 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
+	"tinykv/doc/style"
 	"tinykv/labs/course"
 )
 
-//go:embed page.html style.css script.js
-var assets embed.FS
+var (
+	//go:embed page.html
+	pageText string
+	//go:embed style.css
+	ownStyle string
+	//go:embed script.js
+	script string
 
-var pageTemplate = template.Must(template.ParseFS(assets, "page.html"))
+	pageTemplate = template.Must(template.New("page").Parse(pageText))
+)
 
 // Files are the files of a site: a slash-separated path and its content.
 type Files map[string][]byte
@@ -47,8 +55,12 @@ func (f Files) WriteTo(dir string) error {
 type chapter struct {
 	Source string // path of the Markdown file, without a language
 	URL    string // path of the page below the language's directory
-	Title  string
-	Part   string // heading in the menu: empty for the first page
+	Part   string // heading in the menu, in English: empty for the first page
+
+	// In one language:
+	File  string // Source, or its translation
+	Text  []byte
+	Title string
 }
 
 // builder collects the site.
@@ -63,13 +75,7 @@ type builder struct {
 // every dead link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}}
-	for _, name := range []string{"style.css", "script.js"} {
-		content, err := assets.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		b.out[name] = content
-	}
+	b.out["style.css"], b.out["script.js"] = []byte(style.CSS+ownStyle), []byte(script)
 	chapters, err := b.chapters()
 	if err != nil {
 		return nil, err
@@ -98,9 +104,19 @@ func (b *builder) problem(format string, args ...any) {
 	b.problems = append(b.problems, fmt.Errorf(format, args...))
 }
 
-// translated returns the path of a page's translation: doc/README.de.md for doc/README.md.
+// translated returns the path of a page's translation: doc/glossary.zh.md for doc/glossary.md.
 func translated(source string, l language) string {
 	return strings.TrimSuffix(source, ".md") + "." + l.Code + ".md"
+}
+
+// original returns the path of the page that a translation was made from. Other paths stay as they are.
+func original(source string) string {
+	for _, l := range translations {
+		if base, ok := strings.CutSuffix(source, "."+l.Code+".md"); ok {
+			return base + ".md"
+		}
+	}
+	return source
 }
 
 // directory returns the directory of a language within the site: none for English.
@@ -111,56 +127,59 @@ func (l language) directory() string {
 	return l.Code + "/"
 }
 
-// chapters lists the pages in reading order: the tree's README, the guide, the optimizations, and the handouts in
-// the order of the course.
+// chapters lists the pages in reading order: the tree's README, the course, and the parts of the guide.
 func (b *builder) chapters() ([]chapter, error) {
+	guide, err := fs.ReadFile(b.tree, "doc/README.md")
+	if err != nil {
+		return nil, fmt.Errorf("the guide has no first page: %w", err)
+	}
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
-	add := func(part, source string) {
-		if !slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source }) && b.has(source) {
-			list = append(list, chapter{Source: source, URL: pageURL(source), Part: part})
+	add := func(part string, sources ...string) {
+		for _, source := range sources {
+			if !slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source }) && b.has(source) && original(source) == source {
+				list = append(list, chapter{Source: source, URL: pageURL(source), Part: part})
+			}
 		}
 	}
-	if !b.has("doc/README.md") {
-		return nil, errors.New("the guide has no first page, doc/README.md")
-	}
-	for _, source := range b.pagesIn("doc") {
-		add("guide", source)
-	}
-	for _, source := range b.pagesIn(optimizationsDir) {
-		add("optimizations", source)
-	}
-	add("course", "labs/handouts/README.md")
+	add(partCourse, "labs/handouts/README.md")
 	for _, s := range course.Stages() {
-		add("course", s.Handout)
+		add(partCourse, s.Handout)
 	}
-	for i := range list {
-		text, err := fs.ReadFile(b.tree, list[i].Source)
-		if err != nil {
-			return nil, err
-		}
-		list[i].Title = title(text)
+	add(partWorks, "doc/README.md")
+	add(partWorks, linkedPages("doc", section(guide, partWorks))...)
+	optimizations, _ := fs.ReadFile(b.tree, optimizationsDir+"/README.md") // a tree may have none
+	add(partOptimizations, optimizationsDir+"/README.md")
+	add(partOptimizations, linkedPages(optimizationsDir, optimizations)...)
+	add(partOperating, linkedPages("doc", section(guide, partOperating))...)
+	add(partReference, linkedPages("doc", section(guide, partReference))...)
+	for _, dir := range pageDirs { // no page is left out
+		pages, _ := fs.Glob(b.tree, path.Join(dir, "*.md")) // the pattern is valid
+		add(partReference, pages...)
 	}
 	return list, nil
 }
 
 const optimizationsDir = "doc/optimizations"
 
-// pagesIn lists the README of a directory, and then its other pages in the order in which the README links to them.
-func (b *builder) pagesIn(dir string) []string {
-	readme := dir + "/README.md"
-	first, _ := fs.ReadFile(b.tree, readme)                                                                   // chapters reads it again, and reports the error
-	pages, _ := fs.Glob(b.tree, dir+"/*.md")                                                                  // the pattern is valid
-	pages = slices.DeleteFunc(pages, func(p string) bool { return p == readme || strings.Count(p, ".") > 1 }) // translations have two dots
-	slices.SortStableFunc(pages, func(x, y string) int { return cmp.Compare(linkPosition(first, x), linkPosition(first, y)) })
-	return slices.Insert(pages, 0, readme)
+// pageDirs are the directories whose Markdown files are pages of the book.
+var pageDirs = []string{"doc", optimizationsDir, ".", "labs/handouts"}
+
+// section returns the text below a second-level heading, up to the next one.
+func section(text []byte, heading string) []byte {
+	_, text, _ = bytes.Cut(text, []byte("\n## "+heading+"\n"))
+	text, _, _ = bytes.Cut(text, []byte("\n## "))
+	return text
 }
 
-// linkPosition returns where a page links to another one of its directory, or a position after all links.
-func linkPosition(text []byte, source string) int {
-	if i := bytes.Index(text, []byte("]("+path.Base(source)+")")); i >= 0 {
-		return i
+// siblingLink finds a link to a page of the same directory.
+var siblingLink = regexp.MustCompile(`\]\(([\w-]+\.md)\)`)
+
+// linkedPages returns the pages of a directory to which a text links, in order.
+func linkedPages(dir string, text []byte) (pages []string) {
+	for _, link := range siblingLink.FindAllSubmatch(text, -1) {
+		pages = append(pages, path.Join(dir, string(link[1])))
 	}
-	return len(text)
+	return pages
 }
 
 // title returns the first heading of a page.
@@ -204,6 +223,7 @@ type view struct {
 type menuPart struct {
 	Heading string
 	Items   []menuItem
+	Open    bool
 }
 
 type menuItem struct {
@@ -213,26 +233,29 @@ type menuItem struct {
 
 // addLanguage adds all pages of a language and their index for the search.
 func (b *builder) addLanguage(l language, all []language, chapters []chapter) error {
-	var index []entry
-	for i, c := range chapters {
-		source := c.Source
-		if l.Code != english.Code && b.has(translated(source, l)) {
-			source = translated(source, l)
+	for i := range chapters {
+		c := &chapters[i]
+		if c.File = translated(c.Source, l); !b.has(c.File) {
+			c.File = c.Source
 		}
-		text, err := fs.ReadFile(b.tree, source)
-		if err != nil {
+		var err error
+		if c.Text, err = fs.ReadFile(b.tree, c.File); err != nil {
 			return err
 		}
+		c.Title = title(c.Text)
+	}
+	var index []entry
+	for i, c := range chapters {
 		url := l.directory() + c.URL
 		root := strings.Repeat("../", strings.Count(url, "/"))
-		content, entries, err := b.render(text, c, l)
+		content, entries, err := b.render(c, l)
 		if err != nil {
-			return fmt.Errorf("%s: %w", source, err)
+			return fmt.Errorf("%s: %w", c.File, err)
 		}
 		index = append(index, entries...)
 		v := view{
-			Language: l, Title: title(text), Root: root, Menu: menu(l, chapters, c, root),
-			Untranslated: l.Code != english.Code && source == c.Source, Content: template.HTML(content),
+			Language: l, Title: c.Title, Root: root, Menu: menu(l, chapters, c, root),
+			Untranslated: l.Code != english.Code && c.File == c.Source, Content: template.HTML(content),
 		}
 		if i > 0 {
 			v.Previous = &menuItem{Title: chapters[i-1].Title, URL: root + l.directory() + chapters[i-1].URL}
@@ -266,13 +289,13 @@ func (b *builder) addPage(url string, v *view) error {
 	return nil
 }
 
-// menu returns the list of all pages, with the current one marked.
+// menu returns the list of all pages, with the current one marked. The part of the current page is open; on the first page, the
+// course is.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
-	headings := map[string]string{"guide": l.Guide, "optimizations": l.Optimizations, "course": l.Course}
 	var parts []menuPart
-	for _, c := range chapters {
-		if heading := headings[c.Part]; len(parts) == 0 || parts[len(parts)-1].Heading != heading {
-			parts = append(parts, menuPart{Heading: heading})
+	for i, c := range chapters {
+		if i == 0 || c.Part != chapters[i-1].Part {
+			parts = append(parts, menuPart{Heading: cmp.Or(l.Parts[c.Part], c.Part), Open: c.Part == cmp.Or(current.Part, partCourse)})
 		}
 		last := &parts[len(parts)-1]
 		last.Items = append(last.Items, menuItem{Title: c.Title, URL: root + l.directory() + c.URL, Current: c.Source == current.Source})

@@ -14,13 +14,13 @@ import (
 func smallTree(changes map[string]string) fstest.MapFS {
 	tree := fstest.MapFS{}
 	pages := map[string]string{
-		"README.md":                "# Home\n\n[The guide](doc/README.md)\n",
-		"doc/README.md":            "# Guide\n\n[Second](second.md) [First](first.md)\n",
-		"doc/first.md":             "# First\n",
-		"doc/second.md":            "# Second\n\n## Elections\n\nA quorum elects a leader.\n",
-		"labs/handouts/README.md":  "# Course\n",
-		"labs/handouts/1a.md":      "# 1a\n",
-		"labs/handouts/unknown.md": "# Not in the course\n",
+		"README.md":               "# Home\n\n[The guide](doc/README.md)\n",
+		"doc/README.md":           "# Guide\n\n## Operating\n\n[First](first.md)\n\n## How it works\n\n[Second](second.md)\n",
+		"doc/first.md":            "# First\n",
+		"doc/second.md":           "# Second\n\n## Elections\n\nA quorum elects a leader.\n",
+		"labs/handouts/README.md": "# Course\n",
+		"labs/handouts/1a.md":     "# 1a\n",
+		"doc/unlisted.md":         "# Unlisted\n",
 	}
 	for name, text := range changes {
 		pages[name] = text
@@ -49,11 +49,27 @@ func TestDeadLinkIsAnErrorThatNamesThePage(t *testing.T) {
 	assert.ErrorContains(t, err, "doc/first.md links to gone.md")
 }
 
-func TestPagesFollowTheLinksOfTheGuide(t *testing.T) {
-	pages := build(t, nil)
-	assert.Contains(t, string(pages["doc/README.html"]), `<a rel="next" href="../doc/second.html">`)
-	assert.Contains(t, string(pages["doc/second.html"]), `<a rel="next" href="../doc/first.html">`)
-	assert.Contains(t, string(pages["doc/first.html"]), `<a rel="next" href="../labs/handouts/README.html">`)
+// menuOf returns the words in the menu of a page, with a star before each part that is open.
+func menuOf(page []byte) string {
+	_, nav, _ := strings.Cut(string(page), "<nav>")
+	nav, _, _ = strings.Cut(nav, "</nav>")
+	nav = strings.NewReplacer("<details open>", "*", "</summary>", ":").Replace(nav)
+	return strings.Join(strings.Fields(tag.ReplaceAllString(nav, " ")), " ")
+}
+
+func TestCourseComesFirstAndTheGuideGroupsTheRest(t *testing.T) {
+	assert.Equal(t, "Home * The course: Course 1a How it works: Guide Second Operating: First Reference: Unlisted", menuOf(build(t, nil)["index.html"]))
+}
+
+func TestMenuOpensThePartOfThePage(t *testing.T) {
+	assert.Equal(t, "Home The course: Course 1a How it works: Guide Second * Operating: First Reference: Unlisted", menuOf(build(t, nil)["doc/first.html"]))
+}
+
+func TestPictureInHTMLIsCopied(t *testing.T) {
+	pages := build(t, map[string]string{"doc/a.png": "light", "doc/b.png": "dark",
+		"doc/first.md": `<picture><source srcset="b.png" media="print"><img src="a.png"></picture>`})
+	assert.Contains(t, string(pages["doc/first.html"]), `<source srcset="../doc/b.png" media="print"><img src="../doc/a.png">`)
+	assert.Equal(t, "dark", string(pages["doc/b.png"]))
 }
 
 func TestLinkedSourceFileGetsAPage(t *testing.T) {
@@ -81,15 +97,22 @@ func TestSearchFindsSections(t *testing.T) {
 }
 
 func TestTranslationGetsItsOwnDirectory(t *testing.T) {
-	pages := build(t, map[string]string{"doc/first.de.md": "# Erste\n"})
-	assert.Contains(t, string(pages["de/doc/first.html"]), "<h1 id=\"erste\">Erste</h1>")
-	assert.Contains(t, string(pages["de/doc/second.html"]), "noch nicht übersetzt")
-	assert.Contains(t, string(pages["doc/first.html"]), `href="../de/doc/first.html">Deutsch</a>`)
+	pages := build(t, map[string]string{"doc/first.zh.md": "# 第一\n"})
+	assert.Contains(t, string(pages["zh/doc/first.html"]), "第一</h1>")
+	assert.Contains(t, menuOf(pages["zh/index.html"]), "部署与运维: 第一 参考: Unlisted")
+	assert.Contains(t, string(pages["zh/doc/second.html"]), "本页暂无中文版")
+	assert.Contains(t, string(pages["doc/first.html"]), `href="../zh/doc/first.html">中文</a>`)
+}
+
+func TestLinksBetweenTranslationsLeadToTheirPages(t *testing.T) {
+	pages := build(t, map[string]string{"README.md": "[other](README.zh.md)", "README.zh.md": "[other](README.md) [first](doc/first.zh.md)", "doc/first.zh.md": ""})
+	assert.Contains(t, string(pages["index.html"]), `<a href="zh/index.html">other</a>`)
+	assert.Contains(t, string(pages["zh/index.html"]), `<a href="../index.html">other</a> <a href="../zh/doc/first.html">first</a>`)
 }
 
 func TestWithoutTranslationsThereIsOneLanguage(t *testing.T) {
 	for name := range build(t, nil) {
-		assert.False(t, strings.HasPrefix(name, "de/"), name)
+		assert.False(t, strings.HasPrefix(name, "zh/"), name)
 	}
 }
 

@@ -1,6 +1,7 @@
 package book
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"net/http"
@@ -14,8 +15,17 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/tools/browser"
+	"tinykv/doc/browser"
 )
+
+const measurePage = `(() => {
+	const scales = [...document.querySelectorAll("main img[src$='.svg'], .drawing svg")].map((e) => e.clientWidth / (e.naturalWidth ?? e.getAttribute("width")));
+	const current = document.querySelector("nav [aria-current]"), box = current.getBoundingClientRect();
+	return {
+		width: document.documentElement.scrollWidth, scale: Math.min(1, ...scales),
+		currentInView: !menu.open || document.elementFromPoint(box.x + 20, box.y + 10) === current,
+	};
+})()`
 
 func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	b := browser.Start(t)
@@ -28,15 +38,23 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	for _, width := range []int{390, 1280} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
-				if path.Ext(name) != ".html" || strings.HasPrefix(name, "source/") {
-					continue
+				if path.Ext(name) != ".html" || strings.HasPrefix(name, "source/") || bytes.Contains(site[name], []byte(`class="note"`)) {
+					continue // not a page of the book, or the English page once more
 				}
 				b.Open(server.URL+"/"+name, width, 800)
-				var pageWidth int
-				b.Eval(`document.documentElement.scrollWidth`, &pageWidth)
-				assert.LessOrEqual(t, pageWidth, width, name)
+				var page struct {
+					Width         int
+					Scale         float64
+					CurrentInView bool
+				}
+				b.Eval(measurePage, &page)
+				assert.LessOrEqual(t, page.Width, width, name)
+				assert.GreaterOrEqual(t, page.Scale, 0.69, "%s: the scale of its smallest drawing", name)
+				assert.True(t, page.CurrentInView, "%s: the menu should show the open page", name)
+				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {
+					b.Screenshot(fmt.Sprint(strings.ReplaceAll(name, "/", "-"), "-", width))
+				}
 			}
 		})
 	}
-	assert.Empty(t, b.Errors())
 }

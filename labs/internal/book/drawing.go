@@ -38,7 +38,7 @@ func isDiagram(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return strokes[r] != 0 })
 }
 
-// draw returns the diagram as an SVG element. Its colours are those of the surrounding text.
+// draw returns the diagram as an SVG element. Its colours are those of the surrounding text. It may shrink by a fifth to fit.
 func draw(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	var path, words strings.Builder
@@ -62,8 +62,8 @@ func draw(text string) string {
 		}
 	}
 	width, height := columns*cellWidth, len(lines)*cellHeight
-	return fmt.Sprintf(`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" role="img" aria-label="diagram">`+
-		`<path d="%s"/>%s</svg></div>`, width, height, width, height, path.String(), words.String())
+	return fmt.Sprintf(`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" style="min-width: %dpx" role="img" aria-label="diagram">`+
+		`<path d="%s"/>%s</svg></div>`, width, height, width, height, width*4/5, path.String(), words.String())
 }
 
 // wordLength returns the number of cells up to the next line, arrow or double space.

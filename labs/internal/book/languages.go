@@ -2,31 +2,35 @@
 
 package book
 
+// The parts of the book, in order. doc/README.md assigns its pages to a part by listing them under a heading of this name.
+const (
+	partCourse        = "The course"
+	partWorks         = "How it works"
+	partOptimizations = "Optimizations"
+	partOperating     = "Operating"
+	partReference     = "Reference"
+)
+
 // language holds the labels of the user interface in one language.
 type language struct {
-	Code          string // ISO 639-1, as in README.de.md
-	Name          string // in the language itself, for the menu
-	Guide         string // heading of the guide's pages
-	Optimizations string // heading of the pages about optimizations
-	Course        string // heading of the handouts
-	Previous      string
-	Next          string
-	Search        string
-	Menu          string
-	Untranslated  string // shown above an English text
+	Code         string            // ISO 639-1, as in README.zh.md
+	Name         string            // in the language itself, for the menu
+	Parts        map[string]string // by their English names
+	Previous     string
+	Next         string
+	Search       string
+	Menu         string
+	Untranslated string // shown above an English text
 }
 
 // english is the language of every page without a translation.
-var english = language{
-	Code: "en", Name: "English", Guide: "The guide", Optimizations: "Optimizations", Course: "The course",
-	Previous: "Previous", Next: "Next", Search: "Search", Menu: "Contents",
-}
+var english = language{Code: "en", Name: "English", Previous: "Previous", Next: "Next", Search: "Search", Menu: "Contents"}
 
 // translations lists the other languages. A language appears in the book when one of its pages exists.
 var translations = []language{
 	{
-		Code: "de", Name: "Deutsch", Guide: "Die Anleitung", Optimizations: "Optimierungen", Course: "Der Kurs",
-		Previous: "Zurück", Next: "Weiter", Search: "Suchen", Menu: "Inhalt",
-		Untranslated: "Diese Seite ist noch nicht übersetzt.",
+		Code: "zh", Name: "中文",
+		Parts:    map[string]string{partCourse: "课程", partWorks: "工作原理", partOptimizations: "性能优化", partOperating: "部署与运维", partReference: "参考"},
+		Previous: "上一页", Next: "下一页", Search: "搜索", Menu: "目录", Untranslated: "本页暂无中文版，以下为英文原文。",
 	},
 }

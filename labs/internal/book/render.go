@@ -4,6 +4,7 @@ package book
 
 import (
 	"bytes"
+	"cmp"
 	"html"
 	"io/fs"
 	"path"
@@ -28,8 +29,15 @@ var markdown = goldmark.New(
 	goldmark.WithRendererOptions(gmhtml.WithUnsafe(), renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
 )
 
+// htmlImage finds the file of a picture in HTML, which a page needs for a picture with a light and a dark version.
+var htmlImage = regexp.MustCompile(`<(img src|source srcset)="[^"]+`)
+
 // render converts a page, and returns its sections for the search. Links lead to pages of the site.
-func (b *builder) render(text []byte, c chapter, l language) (string, []entry, error) {
+func (b *builder) render(c chapter, l language) (string, []entry, error) {
+	text := htmlImage.ReplaceAllFunc(c.Text, func(found []byte) []byte {
+		start, link, _ := bytes.Cut(found, []byte(`="`))
+		return slices.Concat(start, []byte(`="`+b.target(string(link), c, l)))
+	})
 	doc := markdown.Parser().Parse(gmtext.NewReader(text))
 	err := ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
@@ -67,10 +75,13 @@ func (b *builder) target(link string, c chapter, l language) string {
 	info, err := fs.Stat(b.tree, source)
 	switch {
 	case err != nil:
-		b.problem("%s links to %s, which doesn't exist", c.Source, link)
+		b.problem("%s links to %s, which doesn't exist", c.File, link)
 		return link
+	case original(source) == c.Source && source != c.File: // the same page in another language
+		code, _ := strings.CutPrefix(path.Ext(strings.TrimSuffix(source, ".md")), ".")
+		return root + language{Code: cmp.Or(code, english.Code)}.directory() + c.URL
 	case isPage(source):
-		return root + l.directory() + pageURL(source) + anchor
+		return root + l.directory() + pageURL(original(source)) + anchor
 	case slices.Contains([]string{".svg", ".png"}, path.Ext(source)):
 		content, err := fs.ReadFile(b.tree, source)
 		if err != nil {
@@ -85,7 +96,7 @@ func (b *builder) target(link string, c chapter, l language) string {
 
 // isPage reports whether a file is a page of the book, and not only a file that a page links to.
 func isPage(source string) bool {
-	return source == "README.md" || path.Ext(source) == ".md" && slices.Contains([]string{"doc", optimizationsDir, "labs/handouts"}, path.Dir(source))
+	return path.Ext(source) == ".md" && slices.Contains(pageDirs, path.Dir(source))
 }
 
 // sections returns the search entries of a page: each heading with the text below it.

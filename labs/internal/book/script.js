@@ -1,4 +1,4 @@
-// Search, keys, and a menu that starts closed on small screens. The index is loaded with the first search, by a script element,
+// Search, keys, the menu and the size of drawings. The index is loaded with the first search, by a script element,
 // because browsers don't let a page that was opened from disk fetch files.
 
 const search = document.getElementById("search");
@@ -8,6 +8,15 @@ const most = 12;
 
 const menu = document.querySelector(".menu");
 if (matchMedia("(max-width: 60rem)").matches) menu.open = false;
+
+// The menu scrolls on its own, and starts with the open page in its middle.
+const nav = menu.querySelector("nav"), current = nav.querySelector("[aria-current]");
+if (current) nav.scrollTop = current.offsetTop - nav.clientHeight / 2;
+
+// A drawing shrinks to 70 % of its size at most, so that its text stays readable. Below that it scrolls.
+addEventListener("load", () => {
+  for (const image of document.querySelectorAll("main img[src$='.svg']")) image.style.minWidth = `${image.naturalWidth * .7}px`;
+});
 
 let loading;
 function loadIndex() {

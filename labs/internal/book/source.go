@@ -95,8 +95,8 @@ func (b *builder) addSourcePage(source, url, content string) {
 	root := strings.Repeat("../", strings.Count(url, "/"))
 	v := view{
 		Language: english, Title: source, Root: root, Content: template.HTML("<h1>" + html.EscapeString(source) + "</h1>" + content),
-		Menu: []menuPart{{Items: []menuItem{{Title: "TinyKV", URL: root + "index.html"}, {Title: english.Guide, URL: root + "doc/README.html"},
-			{Title: english.Course, URL: root + "labs/handouts/README.html"}}}},
+		Menu: []menuPart{{Items: []menuItem{{Title: "TinyKV", URL: root + "index.html"}, {Title: partCourse, URL: root + "labs/handouts/README.html"},
+			{Title: partWorks, URL: root + "doc/README.html"}}}},
 	}
 	if err := b.addPage(url, &v); err != nil {
 		b.problem("%s: %w", source, err)

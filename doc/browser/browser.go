@@ -1,0 +1,125 @@
+// Package browser opens our web pages in headless Chromium, for tests. A test clicks and types as people do, and reads what the
+// page then shows. A step that fails, or that takes longer than waitLimit, fails the test.
+//
+//	b := browser.Start(t)
+//	b.Open(server.URL, 390, 844)
+//	b.Click("button")
+//	b.Await(`document.title === "done"`)
+package browser
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+)
+
+// waitLimit is generous, because Chromium is slow on a busy machine.
+const waitLimit = 3 * time.Minute
+
+// Browser is a Chromium with one tab.
+type Browser struct {
+	t   testing.TB
+	tab context.Context
+}
+
+// Start starts Chromium, which ends with the test. With -short or without Chromium it skips the test. An error that a page
+// reports fails the test: an exception, console.error, or a missing resource.
+func Start(t testing.TB) *Browser {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts Chromium: run it without -short")
+	}
+	program, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Skip("needs Chromium: install the package chromium")
+	}
+	failOnError := func(event any) {
+		call, _ := event.(*runtime.EventConsoleAPICalled)
+		added, _ := event.(*log.EventEntryAdded)
+		if _, thrown := event.(*runtime.EventExceptionThrown); thrown || call != nil && call.Type == "error" || added != nil && added.Entry.Level == "error" {
+			text, _ := json.Marshal(event) // it was decoded from JSON
+			t.Errorf("the page reports an error: %s", text)
+		}
+	}
+	// chromedp turns the sandbox off only for root, whom Chromium refuses otherwise.
+	tab, cancel := chromedp.NewContext(context.Background(), chromedp.WithListener(failOnError),
+		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU))
+	t.Cleanup(cancel)
+	require.NoError(t, chromedp.Do(tab)) // the first action starts Chromium, which lives as long as that action's context
+	return &Browser{t, tab}
+}
+
+func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.tab, waitLimit)
+	defer cancel()
+	result, err := chromedp.Run(ctx, action)
+	require.NoError(b.t, err, what)
+	return result
+}
+
+// Open opens a page in a window of this size in CSS pixels, and returns when the page has loaded.
+func (b *Browser) Open(url string, width, height int) {
+	b.t.Helper()
+	run(b, url, chromedp.Steps(chromedp.EmulateViewport(int64(width), int64(height)), chromedp.Navigate(url)))
+}
+
+// Eval evaluates JavaScript in the page, and decodes its value into result.
+func (b *Browser) Eval(script string, result any) {
+	b.t.Helper()
+	require.NoError(b.t, json.Unmarshal(run(b, script, chromedp.Evaluate[[]byte](script)), result), script)
+}
+
+// Await waits until a condition in JavaScript is true.
+func (b *Browser) Await(condition string) {
+	b.t.Helper()
+	// chromedp.Poll compiles the condition in the page, which a content security policy forbids.
+	run(b, condition, chromedp.Evaluate[bool](`(async () => {
+		while (!(`+condition+`)) await new Promise((wake) => setTimeout(wake, 20));
+		return true;
+	})()`, chromedp.EvalAwaitPromise))
+}
+
+// Click clicks the first element that a CSS selector finds.
+func (b *Browser) Click(selector string) {
+	b.t.Helper()
+	run(b, selector, chromedp.Click(chromedp.CSS(selector)))
+}
+
+// Press types characters, or the special keys of chromedp's package kb.
+func (b *Browser) Press(keys string) {
+	b.t.Helper()
+	run(b, keys, chromedp.KeyEvent(keys))
+}
+
+// Screenshot saves the window as NAME-light.png and NAME-dark.png in the test's artifact directory, if the test runs with -artifacts.
+func (b *Browser) Screenshot(name string) {
+	b.t.Helper()
+	if flag.Lookup("test.artifacts").Value.String() == "true" {
+		b.Save(filepath.Join(b.t.ArtifactDir(), name))
+	}
+}
+
+// Save saves the window as PREFIX-light.png and PREFIX-dark.png.
+func (b *Browser) Save(prefix string) {
+	b.t.Helper()
+	for _, scheme := range []string{"dark", "light"} {
+		run(b, scheme, func(ctx context.Context, _ *chromedp.Target) (any, error) {
+			return chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+				{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
+			}})
+		})
+		require.NoError(b.t, os.WriteFile(prefix+"-"+scheme+".png", run(b, prefix, chromedp.CaptureScreenshot()), 0o644))
+	}
+}
