@@ -86,7 +86,6 @@ var directions = map[string][]string{
 	"kv/server":              {"kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
 	"kv/client":              {"kv/client/percolator", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
 	"kv/tools/admin":         {"kv/region", "kv/sys/security", "scheduler/client"},
-	"kv/tools/browser":       {},
 	"kv/tools/shell":         {"kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/tools/play":          {"kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},

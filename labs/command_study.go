@@ -24,7 +24,8 @@ func studyCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "study [NAME...]",
 		Short: "Compare a cluster without and with each optimization",
-		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, compare all optimizations.
+		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one line
+for each optimization: what it gains and what it costs.
 doc/optimizations has a page for each.
 
 The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a network, a disk and a number of

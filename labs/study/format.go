@@ -35,16 +35,6 @@ func number(x float64) string {
 	return fmt.Sprintf("%.2f", x)
 }
 
-// text returns the table for a terminal.
-func (c *Comparison) text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n", c.Name, c.Setting)
-	for _, row := range c.cells() {
-		fmt.Fprintf(&b, "  %-18s %9s %9s %9s\n", row[0], row[1], row[2], row[3])
-	}
-	return b.String()
-}
-
 func writeJSON(w io.Writer, list []Comparison) error {
 	out := json.NewEncoder(w)
 	out.SetIndent("", "  ")
@@ -68,6 +58,9 @@ const (
 	longestBar = 200
 	barHeight  = 16
 )
+
+// darkChart has the colours of package style for readers who prefer dark pages.
+const darkChart = `<style>@media (prefers-color-scheme: dark) { text { fill: #e0e6ee } [rx] { fill: #12161d } }</style>`
 
 // chart returns an SVG picture with two bars for each row. Each pair starts at zero and has its own scale.
 func chart(list ...Comparison) string {
@@ -93,6 +86,6 @@ func chart(list ...Comparison) string {
 		}
 	}
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" `+
-		`font-family="sans-serif" font-size="12" fill="#1c2330">`+"\n"+`<rect width="%[1]d" height="%[2]d" rx="6" fill="#fff"/>`+"\n%s</svg>\n",
+		`font-family="sans-serif" font-size="12" fill="#1c2330">`+"\n"+`<rect width="%[1]d" height="%[2]d" rx="6" fill="#fff"/>`+"\n"+darkChart+"\n%s</svg>\n",
 		chartWidth, y, b.String())
 }

@@ -22,15 +22,13 @@ var update = flag.Bool("update", false, "write the tables and charts of doc/opti
 
 const pages = "../../doc/optimizations"
 
-// clearly is the factor by which a predicted figure must change.
-const clearly = 1.1
-
 func TestExperiments(t *testing.T) {
 	for _, e := range Experiments {
 		t.Run(e.Name, func(t *testing.T) {
 			c, err := e.Simulate(request.Setting{})
 			require.NoError(t, err)
 			t.Run("result is as predicted", func(t *testing.T) { checkPrediction(t, &e, &c) })
+			t.Run("line fits a terminal", func(t *testing.T) { assert.LessOrEqual(t, len([]rune(terminal{}.line(&e, &c))), 80) })
 			t.Run("page shows the result", func(t *testing.T) {
 				checkFile(t, "charts/"+e.Name+".svg", chart(c))
 				checkGenerated(t, e.Name+".md", fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s\n![The table as bars](charts/%[2]s.svg)\n",
@@ -44,15 +42,11 @@ func TestExperiments(t *testing.T) {
 func checkPrediction(t *testing.T, e *Experiment, c *Comparison) {
 	require.NotEmpty(t, e.Better)
 	for _, r := range c.Rows {
-		gain := r.Off / r.On
-		if r.Metric == Throughput {
-			gain = 1 / gain
-		}
 		if slices.Contains(e.Better, r.Metric) {
-			assert.True(t, gain > clearly, "should get better: %+v", r)
+			assert.True(t, r.better(), "should get better: %+v", r)
 		}
 		if slices.Contains(e.Worse, r.Metric) {
-			assert.True(t, gain < 1/clearly, "should get worse: %+v", r)
+			assert.True(t, r.worse(), "should get worse: %+v", r)
 		}
 	}
 }

@@ -46,6 +46,15 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 	if err != nil {
 		return err
 	}
+	var term terminal
+	if f, ok := w.(*os.File); ok {
+		term = terminalOf(f)
+	}
+	text := !r.JSON && !r.CSV
+	summary := text && len(r.Names) == 0
+	if summary {
+		fmt.Fprintln(w, term.heading())
+	}
 	var results []Comparison
 	var errs []error
 	for i := range chosen {
@@ -57,9 +66,15 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 			errs = append(errs, fmt.Errorf("%s: %w", chosen[i].Name, err))
 			continue
 		}
-		if results = append(results, c); !r.JSON && !r.CSV {
-			fmt.Fprintln(w, c.text())
+		switch results = append(results, c); {
+		case summary:
+			fmt.Fprintln(w, term.line(&chosen[i], &c))
+		case text:
+			fmt.Fprintln(w, term.table(&c))
 		}
+	}
+	if summary {
+		fmt.Fprint(w, conclusion(results))
 	}
 	if r.JSON {
 		errs = append(errs, writeJSON(w, results))

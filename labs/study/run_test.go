@@ -1,6 +1,7 @@
 package study
 
 import (
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"encoding/xml"
@@ -29,7 +30,35 @@ func studyLeases(t *testing.T, r request.Request) string {
 func TestTableFollowsTheSetting(t *testing.T) {
 	out := studyLeases(t, request.Request{})
 	assert.Contains(t, out, "leases: gets; clients 1, network 40ms, disk 3ms\n")
-	assert.Regexp(t, `p50 ms +80.0 +40.0 +0.50\n`, out)
+	assert.Regexp(t, `p50 ms +80.0 +40.0 +0.50  ▲ better\n`, out)
+}
+
+func TestWithoutANameEachOptimizationGetsOneLine(t *testing.T) {
+	rows := map[string][]Row{
+		"trade":   {{Throughput, 100, 300}, {P50, 10, 8}, {Messages, 4, 6}, {Bytes, 100, 1}, {Syncs, 1, 5}},
+		"nothing": {{Throughput, 100, 105}, {Messages, 0, 0}},
+		"harm":    {{Throughput, 100, 50}, {P50, 10, 1}},
+	}
+	mode := Mode{[]Experiment{{Name: "trade", Better: []Metric{P50}}, {Name: "nothing"}, {Name: "harm", Better: []Metric{Throughput}}},
+		func(_ context.Context, e *Experiment, _ *request.Request) (Comparison, error) {
+			return Comparison{Name: e.Name, Rows: rows[e.Name]}, nil
+		}}
+	var out strings.Builder
+	require.NoError(t, mode.run(t.Context(), &out, &request.Request{}))
+	assert.Contains(t, out.String(), `
+trade                 latency -20%, bytes -99%             syncs ×5.0
+nothing               -                                    -
+harm                  latency -90%                         throughput -50%
+
+What clients notice most:
+  throughput ×3.0 with trade
+  latency -90% with harm
+`)
+}
+
+func TestTableMarksWhatGetsWorse(t *testing.T) {
+	table := terminal{}.table(&Comparison{Rows: []Row{{Throughput, 2, 1}, {Messages, 1, 2}, {Syncs, 1, 1}}})
+	assert.Regexp(t, `ops/s.*▼ worse\n.*messages.*▼ worse\n.*syncs.*1.00\n$`, table)
 }
 
 func TestJSONHasTheFigures(t *testing.T) {
