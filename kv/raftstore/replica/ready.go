@@ -10,39 +10,26 @@ func (r *Replica) HasReady() bool { return r.node.HasReady() }
 // Ready adds the work of one turn to w. After an error the store must stop and w is invalid. Otherwise the caller carries out
 // the work and calls Done before it calls Ready again. Errors are those of the log and the data store, and ErrCorrupt.
 //
-// The order of the steps matters: requests that only a leader can serve are refused first if this peer no longer leads; then
-// the raft Ready is persisted and committed entries are applied; then the reads whose index is applied are answered, and the new
-// state is published.
+// A turn has four phases, and each needs the result of the one before:
+//
+//  1. beginTurn: what has happened since the last turn becomes input for raft.
+//  2. advance: raft's Ready is persisted, and committed entries are applied.
+//  3. completeMessages: the messages of phase 2 get the region as it is applied now.
+//  4. endTurn: clients and readers learn the new state.
 func (r *Replica) Ready(w *Work) error {
-	r.beginTurn(w)
 	immediate, deferred := len(w.Immediate), len(w.Deferred)
-	if err := r.processReady(w); err != nil {
+	r.beginTurn(w)
+	if err := r.advance(w); err != nil {
 		return fmt.Errorf("region %d: %w", r.id, err)
 	}
-	if err := r.applyPostponed(w); err != nil {
-		return fmt.Errorf("region %d: %w", r.id, err)
-	}
-	if err := r.applyQueued(w); err != nil {
-		return fmt.Errorf("region %d: %w", r.id, err)
-	}
-	r.wakeMembers(w)
-	w.Immediate, w.Deferred = r.withholdAcks(w.Immediate, immediate), r.withholdAcks(w.Deferred, deferred)
-	r.addRange(w.Immediate[immediate:])
-	r.addRange(w.Deferred[deferred:])
-	r.addIncarnation(w.Immediate[immediate:])
-	r.addIncarnation(w.Deferred[deferred:])
-	r.clearReplaced(w)
-	if err := r.truncateLog(w); err != nil {
-		return fmt.Errorf("region %d: %w", r.id, err)
-	}
-	r.failFollowerReads(w)
-	r.suspendLease(w)
-	r.answerReads(w)
-	r.publish(w)
+	r.completeMessages(w, immediate, deferred)
+	r.endTurn(w)
 	return nil
 }
 
-// beginTurn does what must happen before the raft Ready is taken, or doesn't depend on it.
+// beginTurn settles what has ended since the last turn: a task of asynchronous apply, the leadership, an installation. Results come
+// before the change of role, so that a cancelled write gets its result if there is one. The read index is requested last, only for
+// reads that are still pending, and the Ready of this turn has the request.
 func (r *Replica) beginTurn(w *Work) {
 	r.recordUsedIDs()
 	r.finishApply(w)
@@ -50,6 +37,41 @@ func (r *Replica) beginTurn(w *Work) {
 	r.clearInstalled(w)
 	r.startInstall(w)
 	r.requestReadIndex()
+}
+
+// advance changes the log and the data. Entries are applied in log order: a postponed CommitMerge before the entries that were queued
+// after it. The cleanup comes last, because it depends on the accepted snapshot and on the applied CompactLog.
+func (r *Replica) advance(w *Work) error {
+	if err := r.processReady(w); err != nil {
+		return err
+	}
+	if err := r.applyPostponed(w); err != nil {
+		return err
+	}
+	if err := r.applyQueued(w); err != nil {
+		return err
+	}
+	r.clearReplaced(w)
+	return r.truncateLog(w)
+}
+
+// completeMessages corrects the messages of this peer for what raft doesn't know. They begin at the given indexes of Work.Immediate
+// and Work.Deferred. The list is settled first, and then each message gets its fields.
+func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
+	r.wakeMembers(w)
+	w.Immediate, w.Deferred = r.withholdAcks(w.Immediate, immediate), r.withholdAcks(w.Deferred, deferred)
+	for _, messages := range [][]Message{w.Immediate[immediate:], w.Deferred[deferred:]} {
+		r.addRange(messages)
+		r.addIncarnation(messages)
+	}
+}
+
+// endTurn shows the new state. It first stops the reads that this state makes unsafe, and then answers the others.
+func (r *Replica) endTurn(w *Work) {
+	r.failFollowerReads(w)
+	r.suspendLease(w)
+	r.answerReads(w)
+	r.publish(w)
 }
 
 // processReady processes the raft Ready, if there is one. Received snapshots that raft has not taken by now are not wanted.
