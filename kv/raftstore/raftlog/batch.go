@@ -16,6 +16,7 @@ type update struct {
 	hard    raft.HardState
 	at      Position
 	install Install
+	owner   uint64
 }
 
 type updateKind uint8
@@ -23,6 +24,7 @@ type updateKind uint8
 const (
 	appendEntries updateKind = iota + 1
 	setHard
+	setOwner
 	compact
 	beginInstall
 	endInstall
@@ -41,6 +43,11 @@ func (b *Batch) Append(region uint64, entries []raft.Entry) {
 // SetHard replaces the hard state.
 func (b *Batch) SetHard(region uint64, h raft.HardState) {
 	b.updates = append(b.updates, update{region: region, kind: setHard, hard: h})
+}
+
+// SetOwner replaces State.Owner.
+func (b *Batch) SetOwner(region, peer uint64) {
+	b.updates = append(b.updates, update{region: region, kind: setOwner, owner: peer})
 }
 
 // Compact deletes the entries up to and including upTo, which must be an entry of the log. A position that is not after
@@ -83,6 +90,7 @@ func (b *Batch) Reset() {
 type Writer interface {
 	Append(region uint64, entries []raft.Entry)
 	SetHard(region uint64, h raft.HardState)
+	SetOwner(region, peer uint64)
 	Compact(region uint64, upTo Position)
 	Install(region uint64, at Position, in Install)
 	Installed(region uint64)
@@ -98,6 +106,8 @@ func (b *Batch) Replay(w Writer) {
 			w.Append(u.region, u.entries)
 		case setHard:
 			w.SetHard(u.region, u.hard)
+		case setOwner:
+			w.SetOwner(u.region, u.owner)
 		case compact:
 			w.Compact(u.region, u.at)
 		case beginInstall:

@@ -19,6 +19,7 @@ type State struct {
 	Truncated Position // the entry before the first one that is kept
 	Last      Position // the last entry; Truncated if the log is empty
 	Install   *Install // a snapshot that was accepted and is not installed yet, or nil
+	Owner     uint64   // the peer without data whose term and vote Hard has; 0 after Create and Install
 }
 
 // Install describes a snapshot that replaced the log. It must be installed before the region applies another entry, also

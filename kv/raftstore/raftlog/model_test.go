@@ -50,6 +50,9 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 		es := entries(first, slices.Repeat([]uint64{term}, 1+rng.IntN(5))...)
 		b.Append(id, es)
 		k.entries = append(slices.Clone(k.entries[:first-s.Truncated.Index-1]), es...)
+	case n == 10:
+		s.Owner = rng.Uint64N(300)
+		b.SetOwner(id, s.Owner)
 	case n < 14:
 		s.Hard = raft.HardState{Term: rng.Uint64N(9), Vote: rng.Uint64N(3), Commit: rng.Uint64N(s.Last.Index + 1)}
 		b.SetHard(id, s.Hard)

@@ -1,7 +1,7 @@
 // The format of logs in the engine. All records are in the default column family. Integers in keys are big endian, so
 // keys are sorted by region and index.
 //
-//	's' region u64               state: version u8; term, vote, commit, truncated index, truncated term: uvarint; crc32c u32
+//	's' region u64               state: version u8; term, vote, commit, truncated index, truncated term, owner unless 0: uvarint; crc32c u32
 //	'i' region u64               install: version u8; length of file name uvarint, file name, header; crc32c u32
 //	'e' region u64 index u64     entry: type u8; term uvarint; data; crc32c u32
 //
@@ -59,6 +59,9 @@ func encodeState(key []byte, s *State) []byte {
 	for _, n := range []uint64{s.Hard.Term, s.Hard.Vote, s.Hard.Commit, s.Truncated.Index, s.Truncated.Term} {
 		value = binary.AppendUvarint(value, n)
 	}
+	if s.Owner != 0 {
+		value = binary.AppendUvarint(value, s.Owner)
+	}
 	return appendChecksum(key, value)
 }
 
@@ -78,6 +81,7 @@ func decodeState(key, value []byte) (s State, err error) {
 		}
 		body = body[size:]
 	}
+	s.Owner, _ = binary.Uvarint(body) // 0 if nothing is left
 	return s, nil
 }
 

@@ -78,6 +78,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 		l.stageAppend(r, u.entries)
 	case setHard:
 		r.staged.Hard = u.hard
+	case setOwner:
+		r.staged.Owner = u.owner
 	case compact:
 		l.stageCompact(r, u.at)
 	case beginInstall:
@@ -120,7 +122,7 @@ func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 // stageInstall replaces the log by the snapshot's position and writes the description of the snapshot.
 func (l *engineLog) stageInstall(r *regionLog, at Position, in *Install) {
 	l.deleteEntries(r.id, r.staged.Truncated.Index+1, r.staged.Last.Index)
-	r.staged.Truncated, r.staged.Last = at, at
+	r.staged.Truncated, r.staged.Last, r.staged.Owner = at, at, 0
 	r.staged.Install = &Install{File: in.File, Header: in.Header}
 	key := regionKey(installPrefix, r.id)
 	l.put(key, encodeInstall(key, in))
@@ -138,7 +140,7 @@ func (l *engineLog) deleteEntries(region, first, last uint64) {
 }
 
 func (l *engineLog) stageState(r *regionLog) {
-	if r.stored && r.staged.Hard == r.state.Hard && r.staged.Truncated == r.state.Truncated {
+	if r.stored && r.staged.Hard == r.state.Hard && r.staged.Truncated == r.state.Truncated && r.staged.Owner == r.state.Owner {
 		return
 	}
 	r.stored = true
@@ -162,13 +164,15 @@ func (l *engineLog) apply(u *update) {
 		r.bytes += sizeOfAll(u.entries) // an estimate: replaced entries are not subtracted
 	case setHard:
 		s.Hard = u.hard
+	case setOwner:
+		s.Owner = u.owner
 	case compact:
 		whole := s.Last.Index - s.Truncated.Index
 		l.applyCompact(r, u.at)
 		r.bytes = proportion(r.bytes, s.Last.Index-s.Truncated.Index, whole)
 	case beginInstall:
 		l.cacheDrop(r)
-		s.Truncated, s.Last, r.bytes = u.at, u.at, 0
+		s.Truncated, s.Last, s.Owner, r.bytes = u.at, u.at, 0, 0
 		s.Install = &Install{File: u.install.File, Header: u.install.Header}
 	case endInstall:
 		s.Install = nil

@@ -48,7 +48,7 @@ func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64)
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
-	if a.removed == nil {
+	if a.isMember() {
 		a.w.Checksums = append(a.w.Checksums, Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: a.batchFor(0)})
 		a.w.Data.endBatch()
 	}

@@ -41,6 +41,10 @@ type Config struct {
 	// Peer returns this store's peer of a region; nil if there is none. The target of a merge needs the source's peer.
 	Peer func(regionID uint64) *Replica
 
+	// Superseded reports whether a split must not create a peer on this store, because the store has already removed that peer, or
+	// has got its data from a snapshot.
+	Superseded func(regionID, peerID uint64) bool
+
 	// Outgoing bounds the snapshots that the store sends at the same time.
 	Outgoing *OutgoingSnapshots
 }

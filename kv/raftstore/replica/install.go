@@ -32,7 +32,7 @@ type installation struct {
 	replaced     region.Region // the region before current was accepted; see clearReplaced
 	startPending bool          // the next Work must start the installation of current
 	installed    string        // the file that was installed; its install record must still be cleared
-	started      uint64        // how many installations were started
+	started      uint64        // see View.Installs
 }
 
 // installing reports whether a snapshot is being installed.
@@ -248,16 +248,12 @@ func (r *Replica) clearReplaced(w *Work) {
 	if len(old.Peers) == 0 || old.Range.Equal(r.region.Range) {
 		return
 	}
-	if v := r.published; v.Peer.ID != raft.None { // a reader that relies on an old lease must notice before the keys are gone
-		v.Installs, v.LeaseUntil = r.install.started, 0
-		w.Revoked = append(w.Revoked, v)
-	}
 	batch := w.Data.batchFor(0)
 	if before := old.Range.Intersect(region.Range{End: r.region.Range.Start}); len(r.region.Range.Start) > 0 && !before.IsEmpty() {
-		deleteRange(batch, before)
+		r.deleteRange(w, batch, before)
 	}
 	if after := old.Range.Intersect(region.Range{Start: r.region.Range.End}); len(r.region.Range.End) > 0 && !after.IsEmpty() {
-		deleteRange(batch, after)
+		r.deleteRange(w, batch, after)
 	}
 	PutRecord(batch, &Record{Peer: r.peer, Region: r.region, ConfState: r.conf})
 }
@@ -272,6 +268,9 @@ func (r *Replica) discardSnapshots(w *Work) {
 	}
 	r.install.received, r.install.installed = nil, ""
 }
+
+// HasSnapshot reports whether the peer has received a snapshot since its last turn, or is installing one.
+func (r *Replica) HasSnapshot() bool { return len(r.install.received) > 0 || r.installing() }
 
 // SnapshotFile returns the name of the file that the peer is installing; empty if there is none.
 func (r *Replica) SnapshotFile() string {

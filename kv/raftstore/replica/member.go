@@ -150,10 +150,14 @@ type removal struct {
 
 // detectRemoval records that the region no longer has this peer.
 func (r *Replica) detectRemoval() {
-	if r.removed == nil && r.Initialized() && !slices.Contains(r.region.Peers, r.peer) {
+	if r.removed == nil && r.Initialized() && !r.isMember() {
 		r.removed = &removal{}
 	}
 }
+
+// isMember reports whether the region has this peer at the applied position. The effect of an entry may depend on this, but never on
+// r.removed: a peer may learn of its removal from outside the log, and after a crash at another point of the log.
+func (r *Replica) isMember() bool { return slices.Contains(r.region.Peers, r.peer) }
 
 // tickRemoval counts the ticks since the removal.
 func (r *Replica) tickRemoval() {
@@ -189,9 +193,9 @@ const removedReason = "the peer was removed from its region"
 // Destroy adds the work that destroys this peer to w:
 //
 //   - pending requests are answered (FailPending, removedReason), and received snapshots are discarded;
-//   - one batch deletes the region's data and its applied position, and turns the record into a tombstone. A peer without data
-//     deletes none;
-//   - the lease is revoked, and the last view has only the region, the peer, and Removed.
+//   - one batch deletes the region's data ([Replica.deleteRange]) and its applied position, and turns the record into a tombstone. A
+//     peer without data deletes none;
+//   - the last view has only the region, the peer, and Removed.
 //
 // The region's log must stay until that batch is durable in the data store: until then, a crash may restore the peer.
 func (r *Replica) Destroy(w *Work) {
@@ -199,16 +203,18 @@ func (r *Replica) Destroy(w *Work) {
 	r.discardSnapshots(w)
 	batch := w.Data.batchFor(0)
 	if r.Initialized() { // otherwise its empty range would mean all keys
-		deleteRange(batch, r.region.Range)
+		r.deleteRange(w, batch, r.region.Range)
 	}
 	batch.Delete(engine.Meta, appliedKey(r.id))
 	PutRecord(batch, &Record{Peer: r.peer, Region: r.region, ConfState: r.conf, Tombstone: true})
-	r.RevokeLease(w)
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// deleteRange deletes all keys of a range, but not the store's own records.
-func deleteRange(b *engine.Batch, keys region.Range) {
+// deleteRange adds to a batch of w the deletion of keys that this store gives up. The store's own records stay. Readers notice before the
+// keys are gone (withdrawView), and the store learns that the keys are free (Work.Released).
+func (r *Replica) deleteRange(w *Work, b *engine.Batch, keys region.Range) {
+	r.withdrawView(w)
+	w.Released = append(w.Released, keys)
 	for _, cf := range engine.ClientCFs {
 		b.DeleteRange(cf, keys.Start, keys.End)
 	}

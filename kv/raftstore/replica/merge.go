@@ -145,9 +145,9 @@ func (r *Replica) CheckMerging() error {
 }
 
 // applyCommitMerge applies a CommitMerge in the target. Nothing changes if the region's epoch differs from the command's (the
-// result is EpochNotMatchError with a.region), or if this peer was removed (no error). Otherwise this store has a peer of the
-// source (Config.Peer), which is readyToMerge. That peer may never get PrepareMerge itself, so it must be frozen here
-// (Replica.freeze). Afterwards
+// result is EpochNotMatchError with a.region), or if an earlier entry has removed this peer (isMember; no error). Otherwise this store has
+// a peer of the source (Config.Peer), which is readyToMerge. That peer may never get PrepareMerge itself, so it must be frozen
+// here (Replica.freeze). Afterwards
 //
 //   - a.region has the keys of both (mergedRegion). No data is copied or deleted;
 //   - one batch (batchFor) has the record of this peer and a tombstone of the source's peer, with the source's region. The same
@@ -159,7 +159,7 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
 	}
-	if a.removed != nil {
+	if !a.isMember() {
 		return nil, nil
 	}
 	source := a.cfg.Peer(c.Source)
@@ -238,7 +238,8 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	r.proposals.answerAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.discardSnapshots(w)
-	r.RevokeLease(w)
+	r.withdrawView(w) // the target may delete the keys in this turn
+	w.Views = slices.DeleteFunc(w.Views, func(v View) bool { return v.Region.ID == r.id })
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
@@ -345,7 +346,7 @@ func (r *Replica) applyPostponed(w *Work) error {
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	c, ok := decoded.(command.CommitMerge)
-	if err != nil || !ok || c.Epoch != r.region.Epoch || r.removed != nil {
+	if err != nil || !ok || c.Epoch != r.region.Epoch || !r.isMember() {
 		return false // apply returns the error
 	}
 	if source := r.cfg.Peer(c.Source); source != nil && source.readyToMerge(c.Index) {

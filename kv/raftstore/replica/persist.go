@@ -33,10 +33,17 @@ func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 }
 
 // ensureLogExists creates the region in the log. That must come before any other write for the region.
+//
+// A peer without data has no record, so it names itself in the log. Otherwise an older peer could take over the log after a restart,
+// and this peer's vote would be removed with that peer. CockroachDB writes RaftReplicaID for the same reason.
 func (r *Replica) ensureLogExists(w *Work) {
 	if !r.logged {
 		r.logged = true
 		w.Log.Create(r.id, raftlog.Position{}, raft.HardState{})
+	}
+	if !r.Initialized() && r.owner != r.peer.ID {
+		r.owner = r.peer.ID
+		w.Log.SetOwner(r.id, r.owner)
 	}
 }
 

@@ -38,6 +38,7 @@ type Replica struct {
 	applied raftlog.Position
 
 	logged   bool   // the log has this region
+	owner    uint64 // of the log, while this peer has no data
 	leadTerm uint64 // the term in which this peer led in the last turn; 0 if it did not lead
 	tickedAt time.Duration
 	replayTo uint64 // the commit index when the peer was opened
@@ -74,7 +75,7 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.logged = logged
+	r.logged, r.owner = logged, state.Owner
 	return r, r.start(state)
 }
 

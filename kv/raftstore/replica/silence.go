@@ -52,8 +52,8 @@ func (r *Replica) heard(m *Message) {
 	}
 }
 
-// leaderless reports whether this peer has been without a leader for a long time.
-func (r *Replica) leaderless() bool {
+// Leaderless reports whether this peer has been without a leader for a long time.
+func (r *Replica) Leaderless() bool {
 	return r.removed == nil && r.silence.ticks > leaderlessElections*r.cfg.Raft.ElectionTicks
 }
 
@@ -75,7 +75,7 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 //
 // The region may still exist with other keys. Then this peer lags far behind, and destroying it costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
-	if !r.leaderless() || !r.Initialized() {
+	if !r.Leaderless() || !r.Initialized() {
 		return false
 	}
 	next := r.region.Range.Start

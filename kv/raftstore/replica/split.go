@@ -147,8 +147,9 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //
 // Each EpochNotMatchError names a.region. Package store adds the regions that follow.
 //
-// If this peer was removed from the region, it has no counterpart in the new ones. Their data is deleted here (deleteRange), and they are
-// not in Work.Created.
+// This store gets no peer of a new region if this peer is not among the old region's, or if the new peer is superseded
+// (Config.Superseded). Then the batch deletes the region's data ([Replica.deleteRange]) and leaves its record alone, which may be a
+// tombstone. The region is not in Work.Created.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -161,8 +162,8 @@ func (a *applier) applySplit(c *command.Split) error {
 	PutRecord(&records, &Record{Peer: a.peer, Region: all[0], ConfState: a.conf})
 	own := slices.Index(a.region.Peers, a.peer)
 	for _, created := range all[1:] {
-		if own < 0 {
-			deleteRange(&records, created.Range)
+		if own < 0 || a.cfg.Superseded(created.ID, created.Peers[own].ID) {
+			a.deleteRange(a.w, &records, created.Range)
 			continue
 		}
 		peer := created.Peers[own]

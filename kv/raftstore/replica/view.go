@@ -5,6 +5,8 @@ package replica
 import (
 	"slices"
 	"time"
+
+	"tinykv/raft"
 )
 
 // publish adds the present view ([Replica.view]) to Work.Views if it differs from r.published (sameView). In either case r.next
@@ -30,6 +32,17 @@ func (r *Replica) RevokeLease(w *Work) {
 	}
 }
 
+// withdrawView stops all reads that rely on the published view, before this turn writes data. To revoke the lease is not enough: a
+// reader may have checked it long ago, and take its engine snapshot only now. It notices the new Installs.
+func (r *Replica) withdrawView(w *Work) {
+	if r.published.Peer.ID == raft.None || r.published.Installs != r.next.Installs {
+		return // there is no view, or this turn has withdrawn it
+	}
+	r.install.started = max(r.install.started, r.published.Installs+1)
+	r.published.Installs, r.published.LeaseUntil = r.install.started, 0
+	w.Revoked = append(w.Revoked, r.published)
+}
+
 // view returns the state of the peer after this turn.
 func (r *Replica) view() View {
 	lease := r.leaseUntil()
@@ -41,7 +54,7 @@ func (r *Replica) view() View {
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
 		Down: r.followers.down, Pending: r.pendingPeers(),
-		Leaderless: r.leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
+		Leaderless: r.Leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
 	}
 }
 

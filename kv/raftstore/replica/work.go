@@ -17,7 +17,7 @@ import (
 //
 // Log, Data, Immediate, Deferred and Views are reused by the next turn and must not be kept. The other slices belong to the receiver.
 type Work struct {
-	// Revoked are views of peers that gave up a lease, or are about to delete keys (clearReplaced). They are published before anything
+	// Revoked are views of peers that gave up a lease, or are about to lose keys (withdrawView). They are published before anything
 	// is sent, because a message may let another peer lead before the lease would have ended (leadership transfer).
 	Revoked []View
 
@@ -42,6 +42,9 @@ type Work struct {
 	// Created are the regions that splits create on this store. Their records are in Data. Package store adds their logs to Log, and
 	// runs their peers after this turn.
 	Created []NewRegion
+
+	// Released are the ranges that Data deletes because this store gives them up.
+	Released []region.Range
 
 	// Answers are answers to requests. They come after Data, because they depend on it.
 	Answers []Answer
@@ -97,7 +100,7 @@ type View struct {
 	Applied   raftlog.Position // of the data store
 	Truncated raftlog.Position // the entry before the first one in the log
 	Last      uint64           // the index of the last entry in the log
-	Installs  uint64           // installations of snapshots started since the peer was opened
+	Installs  uint64           // grows before a snapshot replaces keys of the peer, and before the peer gives up keys
 
 	// Installing : a snapshot is replacing the data. The peer serves nothing.
 	Installing bool

@@ -38,7 +38,7 @@ func (s *Store) takeWaiting() []*peer {
 	for _, p := range waiting {
 		p.applyWanted = false
 	}
-	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.byRegion[p.RegionID()] != p })
+	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
 // startApply adds an Apply to the effects of a turn, unless a job is running or no peer has a task. The job (applying.job) has one

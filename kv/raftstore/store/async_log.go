@@ -101,7 +101,7 @@ func (s *Store) logSynced() {
 // releasePromises adds the promises that have become durable to a turn, except those of destroyed peers: their logs may be gone.
 func (s *Store) releasePromises(w *replica.Work) {
 	for _, m := range s.logSync.released {
-		if p := s.byRegion[m.RegionID]; p != nil && p.Peer() == m.From {
+		if p := s.peer(m.RegionID); p != nil && p.Peer() == m.From {
 			w.Immediate = append(w.Immediate, m)
 		}
 	}

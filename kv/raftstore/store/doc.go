@@ -40,6 +40,11 @@
 //     returns Stopped.
 //  6. Equal seeds and equal calls give equal effects. Map order never influences a decision.
 //
+// # The life of a peer
+//
+// Each region has one state on a store. state.go has the states, what each leaves on disk, and the rules by which a restart arrives at
+// the same state again.
+//
 // # Time
 //
 // now is the time since Open on a monotonic clock. Ticks are due at multiples of TickInterval and are processed when the store is

@@ -1,11 +1,8 @@
 // The life of a peer on this store: a message from another store creates it, and it is destroyed after its removal from the
-// region.
-//
-//	first message ──► createPeer ──► member ──► removed ──► destroyPeer: data deleted, tombstone written
-//	                                                          └─► sync of the data ──► gcLogs: log removed
+// region. state.go has the states.
 //
 // The log goes last. Until the tombstone is durable in the data store, a crash may restore the peer, and it needs its log then.
-// Splits create peers, too (split.go).
+// Splits create peers, too (split.go), and merges end them (merge.go).
 
 package store
 
@@ -19,15 +16,6 @@ import (
 	"tinykv/raft"
 )
 
-// destroyedPeer is a peer whose data is deleted and whose log must still be removed.
-type destroyedPeer struct {
-	regionID   uint64
-	region     region.Region // whose data is deleted; without peers if that is durable already, or there was none
-	covered    bool          // the running sync of the data store covers the deletion
-	durable    bool          // the deletion is durable; the log can be removed
-	logRemoved bool          // in the current turn
-}
-
 // targetPeer returns the peer that a message is for. If the store has no peer of the region, it creates the peer. A stale peer
 // (isStalePeer) must be destroyed first (removeStale): createPeer refuses this message, and the sender repeats it. Errors: a
 // RefusedError with reason
@@ -39,7 +27,7 @@ func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if msg.To.StoreID != s.cfg.StoreID {
 		return nil, refusal(replica.OtherStore, fmt.Errorf("it is for store %d", msg.To.StoreID))
 	}
-	p := s.byRegion[msg.RegionID]
+	p := s.peer(msg.RegionID)
 	if p != nil && epochTooFarAhead(msg.Epoch, p.Region().Epoch) {
 		return nil, refusal(replica.BadMessage, fmt.Errorf("epoch %v, ours is %v", msg.Epoch, p.Region().Epoch))
 	}
@@ -73,25 +61,25 @@ func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 
 // createPeer creates the peer that a message is for. Errors: a RefusedError with reason
 //
-//   - StalePeer: the region still has a peer here, or the log of a destroyed one (logGCPending); or this peer, or one with a higher id,
-//     was removed (tombstones);
+//   - StalePeer: the region still has a peer here, or the log of a destroyed one (slot.occupied); or this peer was removed
+//     (slot.removed);
 //   - UnknownRegion: the message can't create a peer (isInitialMessage);
 //   - SplitPending: a split will create the peer, or must make room for it (checkSplitPending);
-//   - TooMany: a limit is reached (Limits.MaxPeers; Limits.MaxUninitialized, see countUninitialized);
+//   - TooMany: a limit is reached (Limits.MaxPeers; Limits.MaxUninitialized, see [Store.count]);
 //
 // and those of the log.
 func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
-	switch {
-	case s.byRegion[msg.RegionID] != nil || s.logGCPending(msg.RegionID):
+	switch sl := s.slot(msg.RegionID); {
+	case sl.occupied():
 		return nil, refusal(replica.StalePeer, errors.New("the previous peer is still being destroyed"))
-	case msg.To.ID <= s.tombstones[msg.RegionID]:
+	case msg.To.ID <= sl.removed:
 		return nil, refusal(replica.StalePeer, fmt.Errorf("peer %v was removed", msg.To))
 	case !isInitialMessage(msg):
 		return nil, refusal(replica.UnknownRegion, fmt.Errorf("%v for region %d, which has no peer here", msg.Raft.Type, msg.RegionID))
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
 		return nil, refusal(replica.TooMany, fmt.Errorf("%d peers", len(s.peers)))
-	case s.countUninitialized() >= s.shared.Limits.MaxUninitialized:
-		return nil, refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.countUninitialized()))
+	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized:
+		return nil, refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.count(uninitialized)))
 	}
 	if err := s.checkSplitPending(msg); err != nil {
 		return nil, err
@@ -103,15 +91,8 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	return s.add(r), nil
 }
 
-// countUninitialized returns the number of peers that wait for their first snapshot.
-func (s *Store) countUninitialized() (n int) {
-	for _, p := range s.peers {
-		if !p.Initialized() {
-			n++
-		}
-	}
-	return n
-}
+// occupied reports whether a peer runs, or has been destroyed and still has its log.
+func (sl *slot) occupied() bool { return sl.peer != nil || sl.state >= destroyed }
 
 // isInitialMessage reports whether a message can be the first one for a new peer: it comes from a leader or a candidate, and has
 // the range of the region.
@@ -126,46 +107,49 @@ func isInitialMessage(msg *replica.Message) bool {
 	return false
 }
 
+// endPeer ends a peer if its time has come, and reports whether it did.
+//
+// A removed peer is destroyed, unless replay may need its log (P2), or a task of asynchronous apply writes its data.
+//
+// A peer without data is dropped if it has long had no leader and the scheduler doesn't know its region: the region may be gone, and
+// then nothing would ever prove a removal. It leaves no tombstone, because the region may also be too new for the scheduler. As
+// after a restart, its vote stays in the log, and the next message creates it again.
+func (s *Store) endPeer(p *peer, w *replica.Work) bool {
+	switch {
+	case p.ReadyToDestroy() && s.count(waiting) == 0 && !p.Applying():
+		s.destroyPeer(p, w)
+	case p.unknown && !p.Initialized() && p.Leaderless() && !p.HasSnapshot():
+		w.Views = append(w.Views, replica.View{Region: p.Region(), Peer: p.Peer(), Removed: true})
+		s.setState(s.slot(p.RegionID()), absent)
+	default:
+		return false
+	}
+	return true
+}
+
 // destroyPeer destroys a peer that was removed from its region. Replica.Destroy adds the necessary writes and answers to w.
-// Afterwards the store has no peer of the region, remembers which one was removed (tombstones), and keeps the region, with its
-// key range, in s.destroyed until its log is removed.
+// Afterwards the region's slot is in the state destroyed ([Store.setState]), and remembers which peer was removed (slot.removed).
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
-	s.remove(p)
-	s.tombstones[p.RegionID()] = p.Peer().ID
-	s.destroyed = append(s.destroyed, destroyedPeer{regionID: p.RegionID(), region: p.Region()})
+	sl := s.slot(p.RegionID())
+	sl.removed = p.Peer().ID
+	s.setState(sl, destroyed)
 }
 
-// gcLogs adds to w the removal of the log of each destroyed peer whose deletion is durable, and sets its logRemoved. All other
-// logs stay, because a crash may restore their peers.
+// gcLogs adds to w the removal of the log of each region in the state tombstone ([Store.inState]), which becomes logRemoved. All
+// other logs stay, because a crash may restore their peers.
 func (s *Store) gcLogs(w *replica.Work) {
-	for i := range s.destroyed {
-		if s.destroyed[i].durable {
-			w.Log.Remove(s.destroyed[i].regionID)
-			s.destroyed[i].logRemoved = true
-		}
+	for _, sl := range s.inState(tombstone) {
+		w.Log.Remove(sl.regionID)
+		s.setState(sl, logRemoved)
 	}
 }
 
-// forgetDestroyed ends a turn: the destroyed peers whose logs it removed are forgotten. Their regions may get new peers from now on.
+// forgetDestroyed ends a turn: the regions whose logs it has removed become absent. They may get new peers from now on.
 func (s *Store) forgetDestroyed() {
-	kept := s.destroyed[:0]
-	for _, g := range s.destroyed {
-		if !g.logRemoved {
-			kept = append(kept, g)
-		}
+	for _, sl := range s.inState(logRemoved) {
+		s.setState(sl, absent)
 	}
-	s.destroyed = kept
-}
-
-// logGCPending reports whether the log of a destroyed peer of the region must still be removed.
-func (s *Store) logGCPending(regionID uint64) bool {
-	for i := range s.destroyed {
-		if s.destroyed[i].regionID == regionID {
-			return true
-		}
-	}
-	return false
 }
 
 func refusal(reason replica.Reason, err error) error {
@@ -175,7 +159,7 @@ func refusal(reason replica.Reason, err error) error {
 // currentRegion compares a peer with the newest state of its region, and destroys the peer in the next turn if it is no longer a
 // member.
 func (s *Store) currentRegion(current *region.Region) {
-	p := s.byRegion[current.ID]
+	p := s.peer(current.ID)
 	if p == nil {
 		return
 	}
@@ -186,18 +170,26 @@ func (s *Store) currentRegion(current *region.Region) {
 }
 
 // unknownRegion destroys a peer in the next turn if its region was merged into another one (ReplacedBy). The peer stays while
-// this store has a peer of that other region, which may still need the data.
+// another peer of this store may still need its data, to apply that merge.
 func (s *Store) unknownRegion(e *UnknownRegion) {
-	p := s.byRegion[e.RegionID]
+	p := s.peer(e.RegionID)
 	if p == nil {
 		return
 	}
 	p.unknown = true
-	if !p.ReplacedBy(e.Holders) || p.Merging() != nil && s.byRegion[p.Merging().Target] != nil ||
-		slices.ContainsFunc(e.Holders, func(r region.Region) bool { return s.byRegion[r.ID] != nil || s.lacksSplit(p, &r) }) {
-		return
+	needed := func(holder region.Region) bool { return s.peer(holder.ID) != nil || s.lacksSplit(p, &holder) }
+	if p.ReplacedBy(e.Holders) && !s.targetMayCommit(p.Merging()) && !slices.ContainsFunc(e.Holders, needed) {
+		s.removeStale(p)
 	}
-	s.removeStale(p)
+}
+
+// targetMayCommit reports whether this store has a peer of a merge's target that is not past the epoch of the merge. m may be nil.
+func (s *Store) targetMayCommit(m *replica.Merging) bool {
+	if m == nil {
+		return false
+	}
+	target := s.peer(m.Target)
+	return target != nil && !m.TargetEpoch.OlderThan(target.Region().Epoch)
 }
 
 // lacksSplit reports whether holder, a region that has keys of p, may have been split off from the target after the merge, while

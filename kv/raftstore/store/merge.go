@@ -23,7 +23,6 @@
 package store
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -37,7 +36,7 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
 		return err
 	}
-	target := s.byRegion[e.Target]
+	target := s.peer(e.Target)
 	if target == nil || !target.Initialized() {
 		return fmt.Errorf("%w: this store has no peer of region %d", ErrBadMerge, e.Target)
 	}
@@ -62,7 +61,7 @@ func (s *Store) advanceMerges() {
 }
 
 // advanceMerge takes the next step of the merge for which p, the source, is frozen (Merging). Every store calls it after each turn of p.
-// The step depends on what this store knows about the target, from its peer (byRegion) or its tombstone (lastRegion):
+// The step depends on what this store knows about the target, from its peer ([Store.peer]) or its tombstone (lastRegion):
 //
 //   - The target's peer has the epoch for which the merge was prepared: it proposes the merge (Replica.CommitMerge). It may hibernate
 //     (wake), and needs a turn for the proposal (enqueueReady).
@@ -74,7 +73,7 @@ func (s *Store) advanceMerges() {
 // of lastRegion.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
-	target := s.byRegion[m.Target]
+	target := s.peer(m.Target)
 	if target != nil && target.Region().Epoch == m.TargetEpoch {
 		s.wake(target)
 		target.CommitMerge(p.Replica)
@@ -100,12 +99,14 @@ func (s *Store) advanceMerge(p *peer) error {
 // will never have the data, and is destroyed, too.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
-	switch source := s.byRegion[id]; {
-	case id == 0:
-	case source == nil && s.tombstones[id] != 0:
+	if id == 0 {
+		return
+	}
+	switch source := s.slot(id); {
+	case source.peer == nil && !source.pending() && source.removed != 0:
 		s.removeStale(p)
-	case source != nil && source.HasReady():
-		s.enqueue(source)
+	case source.peer != nil && source.peer.HasReady():
+		s.enqueue(source.peer)
 		s.enqueue(p)
 	}
 }
@@ -113,7 +114,7 @@ func (s *Store) resumeMerge(p *peer) {
 // lastRegion returns a region as this store knew it last: by its peer, or by the tombstone of its peer. It is the zero Region if the
 // store never had one.
 func (s *Store) lastRegion(id uint64) (region.Region, error) {
-	if p := s.byRegion[id]; p != nil {
+	if p := s.peer(id); p != nil {
 		return p.Region(), nil
 	}
 	data, err := s.cfg.Data.Snapshot()
@@ -125,41 +126,30 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	return rec.Region, err
 }
 
-// removeMerged removes the peers of the regions that were merged into the region of p. Either p has taken over their data in this turn
-// (Ended), or it has accepted a snapshot that replaces them. In the second case their data is deleted before the snapshot is
-// installed.
+// removeMerged ends the peers of the regions that were merged into the region of p, after p's Ready.
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	for _, id := range p.Region().Merged {
-		source := s.byRegion[id]
-		if source == nil {
-			continue
+		switch sl := s.slot(id); {
+		case sl.peer == nil:
+		case sl.peer.Ended(): // p has taken over its data, and written its tombstone
+			s.rangeChanged(sl.peer.Region().Range)
+			s.rangeChanged(p.Region().Range)
+			sl.removed = sl.peer.Peer().ID
+			s.setState(sl, destroyed)
+		case sl.peer.Overlaps(p.Region().Range): // p has accepted a snapshot, and its installation needs the keys now
+			s.destroyPeer(sl.peer, w)
+		case !sl.peer.Removed(): // it may be busy, so it ends like any removed peer
+			s.removeStale(sl.peer)
 		}
-		if !source.Ended() {
-			w.Installs = slices.DeleteFunc(w.Installs, func(in replica.Install) bool { return in.RegionID == id })
-			s.destroyPeer(source, w)
-			continue
-		}
-		s.remove(source)
-		s.tombstones[id] = source.Peer().ID
-		s.destroyed = append(s.destroyed, destroyedPeer{regionID: id})
-		s.unsynced = append(s.unsynced, unsyncedChange{regionID: p.RegionID(), token: s.syncing.token})
 	}
 }
 
-// checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into its region: one of them is
-// installing a snapshot, or a split or merge on this store is not durable yet, so a crash could undo it.
+// checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into its region, because one of them has
+// a snapshot of its own.
 func (s *Store) checkMerged(header *snapshot.Header) error {
 	for _, id := range header.Region.Merged {
-		source := s.byRegion[id]
-		switch {
-		case source == nil:
-		case source.SnapshotFile() != "":
+		if source := s.peer(id); source != nil && source.HasSnapshot() {
 			return refusal(replica.Installing, fmt.Errorf("region %d, which was merged into it", id))
-		case len(s.unsynced) > 0:
-			for i := range s.unsynced {
-				s.unsynced[i].wanted = true
-			}
-			return refusal(replica.SplitPending, errors.New("the last split or merge is not durable"))
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, nextTick: cfg.TickInterval,
-		byRegion: map[uint64]*peer{}, tombstones: map[uint64]uint64{},
+		slots: slots{byRegion: map[uint64]*slot{}},
 	}
 	if cfg.HibernateTicks > 0 {
 		s.incarnation = cfg.Rand.Uint64() | 1
@@ -38,8 +38,9 @@ func Open(cfg Config) (*Store, error) {
 		ClusterID: cfg.ClusterID, StoreID: cfg.StoreID, Log: cfg.Log, Data: cfg.Data, Rand: cfg.Rand, AsyncApply: cfg.AsyncApply,
 		TickInterval: cfg.TickInterval, Raft: cfg.Raft, Limits: limits, HibernateTicks: cfg.HibernateTicks, Outgoing: replica.NewOutgoingSnapshots(limits.MaxSnapshots),
 	}
+	s.shared.Superseded = s.superseded
 	s.shared.Peer = func(id uint64) *replica.Replica {
-		if p := s.byRegion[id]; p != nil {
+		if p := s.peer(id); p != nil {
 			return p.Replica
 		}
 		return nil
@@ -77,14 +78,13 @@ func (s *Store) openRegions() error {
 
 // openRegion opens one region. Its state follows from the record in the data store and from the log:
 //
-//	record      log              state
-//	none        with a snapshot  a new peer whose first snapshot must be installed, or a region that waits for its split (checkWaiting)
-//	none        empty            a peer that waits for its first snapshot; the next message creates it again (createPeer)
-//	none        entries          a region that waits until its split is applied again. If no split can come, corrupt: the data is lost
-//	a peer      none             corrupt: the log is lost
-//	a peer      some             a peer
-//	tombstone   none             a destroyed peer
-//	tombstone   some             a destroyed peer whose log must be removed, unless the log has a snapshot for a later peer
+//	record             log                             state
+//	live               some                            normal
+//	live               none                            corrupt: the log is lost
+//	none or tombstone  a snapshot for a later peer     normal: its first installation starts again
+//	none or tombstone  none, or only a term and vote   absent: the next message creates the peer again (createPeer)
+//	none               any other                       waiting. If no split can come, corrupt: the data is lost (checkWaiting)
+//	tombstone          any other                       destroyed
 func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	state, logged, err := s.cfg.Log.State(id)
 	if err != nil {
@@ -94,9 +94,11 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	if err != nil {
 		return err
 	}
+	sl := &slot{regionID: id, removed: max(state.Owner, 1) - 1}
 	if rec.Tombstone {
-		s.tombstones[id] = rec.Peer.ID
+		sl.removed = max(sl.removed, rec.Peer.ID)
 	}
+	s.slots.byRegion[id] = sl
 	toInstall, err := installs(&state, &rec)
 	if err != nil {
 		return fmt.Errorf("region %d: recorded snapshot: %w", id, err)
@@ -107,12 +109,13 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 			ErrCorrupt, id)
 	case alive:
 		return s.openPeer(data, rec)
-	case toInstall && recorded:
+	case toInstall:
 		return s.opened(replica.OpenInstalling(&s.shared, id, state))
-	case recorded && logged && state.Last != (raftlog.Position{}):
-		s.destroyed = append(s.destroyed, destroyedPeer{regionID: id})
-	case !recorded && state.Last != (raftlog.Position{}):
-		s.waiting = append(s.waiting, waitingRegion{id: id, state: state})
+	case state.Last == (raftlog.Position{}):
+	case recorded:
+		s.setState(sl, destroyed)
+	default:
+		s.setState(sl, waiting)
 	}
 	return nil
 }
@@ -160,11 +163,6 @@ func (s *Store) SnapshotFiles() []string {
 	for _, p := range s.peers {
 		if name := p.SnapshotFile(); name != "" {
 			names = append(names, name)
-		}
-	}
-	for _, w := range s.waiting {
-		if w.state.Install != nil {
-			names = append(names, w.state.Install.File)
 		}
 	}
 	return names

@@ -51,7 +51,7 @@ func (s *Store) route(e Event) {
 	case SplitRegion:
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
 	case Used:
-		if p := s.byRegion[e.RegionID]; p != nil {
+		if p := s.peer(e.RegionID); p != nil {
 			s.wake(p)
 		}
 	case MergeRegion:
@@ -67,15 +67,15 @@ func (s *Store) route(e Event) {
 
 // find returns the peer that a request is for. Errors: ClusterError if the request names another cluster,
 // region.StoreNotMatchError if it names another store, region.NotFoundError if this store has no peer of the region,
-// region.NotLeaderError if that peer does not run yet (isPending), and region.BusyError if the region is being merged into
+// region.NotLeaderError if that peer does not run yet (slot.pending), and region.BusyError if the region is being merged into
 // another one.
 func (s *Store) find(rc *RequestContext) (*peer, error) {
-	switch p := s.byRegion[rc.RegionID]; {
+	switch p := s.peer(rc.RegionID); {
 	case rc.ClusterID != 0 && rc.ClusterID != s.cfg.ClusterID:
 		return nil, &ClusterError{Requested: rc.ClusterID, Actual: s.cfg.ClusterID}
 	case rc.StoreID != 0 && rc.StoreID != s.cfg.StoreID:
 		return nil, &region.StoreNotMatchError{Requested: rc.StoreID, Actual: s.cfg.StoreID}
-	case p == nil && s.isPending(rc.RegionID):
+	case p == nil && s.slot(rc.RegionID).pending():
 		return nil, &region.NotLeaderError{RegionID: rc.RegionID}
 	case p == nil:
 		return nil, &region.NotFoundError{RegionID: rc.RegionID}
@@ -142,7 +142,7 @@ func (s *Store) proposeAdmin(id uint64, rc *RequestContext, propose func(p *peer
 }
 
 func (s *Store) cancel(e *Cancel) {
-	p := s.byRegion[e.RegionID]
+	p := s.peer(e.RegionID)
 	if p == nil {
 		return
 	}
@@ -204,14 +204,14 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if header.ClusterID != s.cfg.ClusterID {
 		return refusal(replica.OtherCluster, fmt.Errorf("cluster %d", header.ClusterID))
 	}
-	if err := s.checkDurable(header.RegionID); err != nil {
-		return err
-	}
 	if err := s.checkMerged(header); err != nil {
 		return err
 	}
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, header.Region.Merged...); found {
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
+	}
+	if err := s.checkDurable(header); err != nil {
+		return err
 	}
 	p, err := s.targetPeer(&replica.Message{RegionID: header.RegionID, From: header.From, To: header.To,
 		Epoch: header.Region.Epoch, Range: &header.Region.Range, Raft: raft.Message{Type: raft.MsgSnap}})
@@ -223,9 +223,22 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	return p.ReceiveSnapshot(header, file)
 }
 
+// checkDurable returns a RefusedError with the reason SplitPending if replay could need the log that a snapshot replaces (P2), or touch
+// the keys that it brings (P3). A later snapshot will be accepted.
+func (s *Store) checkDurable(header *snapshot.Header) error {
+	if s.count(waiting) > 0 {
+		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
+	}
+	p := s.peer(header.RegionID)
+	if p != nil && p.Initialized() && !s.isDurable(p.Region().Range) || !s.isDurable(header.Region.Range) {
+		return refusal(replica.SplitPending, errors.New("the last change of its keys' owner is not durable"))
+	}
+	return nil
+}
+
 func (s *Store) streamEnded(e *StreamEnded) {
 	regionID, to, ok := s.shared.Outgoing.End(e.ID)
-	if p := s.byRegion[regionID]; ok && p != nil {
+	if p := s.peer(regionID); ok && p != nil {
 		p.SnapshotSent(to, e.OK)
 		s.enqueue(p)
 	}
@@ -243,7 +256,7 @@ func (s *Store) installEnded(e *InstallEnded) {
 		s.fail(fmt.Errorf("installing a snapshot of region %d from file %q: %w", e.RegionID, e.File, e.Err))
 		return
 	}
-	if p := s.byRegion[e.RegionID]; p != nil && p.Installed(e.File) {
+	if p := s.peer(e.RegionID); p != nil && p.Installed(e.File) {
 		s.enqueue(p)
 	}
 }

@@ -9,7 +9,7 @@
 // leader without waiting for an election timeout.
 //
 // A crash may lose the record of a new region, but not its log, which may have votes and entries by then. The log of the old region
-// still has the split, because it is compacted only below what is durable. So the new region waits (waitingRegion) until the old one
+// still has the split, because it is compacted only below what is durable. So the new region is in the state waiting until the old one
 // has applied the split again, and continues with its log. Meanwhile nothing may replace that part of the old region's log: this
 // store accepts no snapshot and destroys no peer.
 
@@ -24,24 +24,9 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
-	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/region"
 	"tinykv/raft"
 )
-
-// waitingRegion is a region that had a log but no record when the store was opened.
-type waitingRegion struct {
-	id    uint64
-	state raftlog.State
-}
-
-// unsyncedChange is a split or merge that may not be durable in the data store yet. Until it is, the region accepts no snapshot: that
-// would replace the log entry with the change, and a crash could lose regions.
-type unsyncedChange struct {
-	regionID uint64 // that was split, or the target of the merge
-	token    uint64 // of the last sync of the data store that started before it; a later one makes it durable
-	wanted   bool   // a snapshot has come for the region, so a sync must start
-}
 
 // split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id of a new one.
 func (s *Store) split(p *peer, e *SplitRegion) error {
@@ -50,31 +35,35 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 	}
 	for i := range e.Regions {
 		id := e.Regions[i].ID
-		if s.byRegion[id] != nil || s.tombstones[id] != 0 || s.isPending(id) {
+		if sl := s.slot(id); sl.state != absent || sl.removed != 0 {
 			return fmt.Errorf("%w: region %d exists already", ErrBadSplit, id)
 		}
 	}
 	return p.Split(e.ID, e.Regions)
 }
 
-// isPending reports whether the region has a peer on this store that does not run yet: the current turn creates it, or it waits for
-// its split to be applied again.
-func (s *Store) isPending(regionID uint64) bool {
-	return slices.ContainsFunc(s.created, func(c replica.NewRegion) bool { return c.Record.Region.ID == regionID }) ||
-		slices.ContainsFunc(s.waiting, func(w waitingRegion) bool { return w.id == regionID })
-}
+// pending reports whether the region has a peer on this store that does not run yet.
+func (sl *slot) pending() bool { return sl.state == creating || sl.state == waiting }
 
 // addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the turn's write (createLog), and publishes
-// the regions (Work.Views).
+// the regions (Work.Views). They are in the state creating afterwards. Errors: ErrCorrupt if one of them exists; those of createLog.
 func (s *Store) addCreated(w *replica.Work) error {
-	s.created = w.Created
+	s.turn.created = w.Created
 	for i := range w.Created {
 		c := &w.Created[i]
-		term, err := s.createLog(c.Record.Region.ID, w)
+		sl := s.slot(c.Record.Region.ID)
+		if !slices.Contains(transitions[sl.state], creating) {
+			return fmt.Errorf("%w: a split creates region %d, which exists", ErrCorrupt, sl.regionID)
+		}
+		term, err := s.createLog(sl.regionID, w)
 		if err != nil {
 			return err
 		}
-		s.unsynced = append(s.unsynced, unsyncedChange{regionID: c.From, token: s.syncing.token})
+		s.setState(sl, creating)
+		s.rangeChanged(c.Record.Region.Range)
+		if parent := s.peer(c.From); parent != nil {
+			s.rangeChanged(parent.Region().Range)
+		}
 		start := replica.InitialPosition
 		w.Views = append(w.Views, replica.View{Region: c.Record.Region, Peer: c.Record.Peer, Term: max(start.Term, term),
 			Applied: start, Truncated: start, Last: start.Index})
@@ -92,26 +81,18 @@ func (s *Store) addCreated(w *replica.Work) error {
 //   - The log from before a crash that lost the region's record. Its Last is not zero. It stays as it is, even without entries: other
 //     peers rely on its vote.
 //   - The log of a peer without data, which a message has created before this store had the old region. Its Last is zero. The new log
-//     gets its term and vote. If that peer runs, the log on disk may not have them yet (Replica.HardState), and it is removed from the
-//     store.
-//   - A destroyed peer whose log was to be removed (destroyed). Its log is kept instead, because the new peer needs it.
+//     gets its term and vote. If that peer runs ([Store.peer]), the log on disk may not have them yet (Replica.HardState).
 //
-// It returns the term that the region has on this store; 0 if there is none. Errors: ErrCorrupt if the region's peer has data already;
-// those of the log.
+// It returns the term that the region has on this store; 0 if there is none. Errors are those of the log.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
 		return 0, err
 	}
 	hard := state.Hard
-	if p := s.byRegion[regionID]; p != nil {
-		if p.Initialized() {
-			return 0, fmt.Errorf("%w: a split creates region %d, which exists", ErrCorrupt, regionID)
-		}
+	if p := s.peer(regionID); p != nil {
 		hard = p.HardState()
-		s.remove(p)
 	}
-	s.destroyed = slices.DeleteFunc(s.destroyed, func(d destroyedPeer) bool { return d.regionID == regionID })
 	if state.Last == (raftlog.Position{}) {
 		start := replica.InitialPosition
 		w.Log.Create(regionID, start, raft.HardState{Term: hard.Term, Vote: hard.Vote, Commit: start.Index})
@@ -122,14 +103,13 @@ func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err er
 
 // runCreated runs the peers of the regions that the last turn has created (runPeer).
 func (s *Store) runCreated() {
-	created := s.created
-	s.created = nil
+	created := s.turn.created
+	s.turn.created = nil
 	for i := range created {
 		if err := s.runPeer(&created[i]); err != nil {
 			s.fail(err)
 			return
 		}
-		s.waiting = slices.DeleteFunc(s.waiting, func(w waitingRegion) bool { return w.id == created[i].Record.Region.ID })
 	}
 	if err := s.checkWaiting(); err != nil {
 		s.fail(err)
@@ -142,18 +122,13 @@ func (s *Store) runCreated() {
 //   - it campaigns, if this store is to lead the region (NewRegion.Campaign);
 //   - it handles the vote requests that came too early (stepEarlyVotes).
 //
-// The region may have removed this very peer before the split was applied here (tombstones). Then the peer knows that it was removed,
-// and does neither. Errors are those of replica.Open.
+// Errors are those of replica.Open.
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
 	if err != nil {
 		return err
 	}
 	p := s.add(r)
-	if p.Peer().ID <= s.tombstones[p.RegionID()] {
-		p.MarkRemoved()
-		return nil
-	}
 	if c.Campaign {
 		p.Campaign()
 	}
@@ -161,64 +136,13 @@ func (s *Store) runPeer(c *replica.NewRegion) error {
 	return nil
 }
 
-// checkWaiting runs the waiting regions that have a snapshot to install as soon as no other region holds their keys. No split will
-// create them here: the old region has also received a snapshot, and so skipped the split.
-//
-// It returns ErrCorrupt if regions wait although no peer has to apply entries again: then the data was lost.
+// checkWaiting returns ErrCorrupt if regions wait for their splits although no peer has to apply entries again: the data was lost.
 func (s *Store) checkWaiting() error {
-	if len(s.waiting) == 0 {
-		return nil
-	}
-	waiting := s.waiting
-	s.waiting = nil
-	for _, w := range waiting {
-		if run, err := s.runInstalling(&w); err != nil {
-			return err
-		} else if !run {
-			s.waiting = append(s.waiting, w)
-		}
-	}
-	if len(s.waiting) > 0 && !slices.ContainsFunc(s.peers, func(p *peer) bool { return p.Replaying() }) {
+	if s.count(waiting) > 0 && !slices.ContainsFunc(s.peers, (*peer).Replaying) {
 		return fmt.Errorf("%w: region %d has a log but no data: the data directory was lost or belongs to another store",
-			ErrCorrupt, s.waiting[0].id)
+			ErrCorrupt, s.inState(waiting)[0].regionID)
 	}
 	return nil
-}
-
-// runInstalling runs a waiting region if it has a snapshot to install and no other region holds its keys.
-func (s *Store) runInstalling(w *waitingRegion) (run bool, err error) {
-	if w.state.Install == nil {
-		return false, nil
-	}
-	header, err := snapshot.DecodeHeader(w.state.Install.Header)
-	if err != nil {
-		return false, fmt.Errorf("region %d: recorded snapshot: %w", w.id, err)
-	}
-	if _, found := s.overlappingRegion(w.id, header.Region.Range, header.Region.Merged...); found {
-		return false, nil
-	}
-	return true, s.opened(replica.OpenInstalling(&s.shared, w.id, w.state))
-}
-
-// changesSynced handles the end of a sync of the data store: earlier splits and merges are durable.
-func (s *Store) changesSynced(token uint64) {
-	s.unsynced = slices.DeleteFunc(s.unsynced, func(a unsyncedChange) bool { return a.token < token })
-}
-
-// checkDurable returns a RefusedError with the reason SplitPending if a snapshot for a region could replace a split or merge
-// that a crash would have to apply again. Then a sync of the data store starts, and a later snapshot will be accepted.
-func (s *Store) checkDurable(regionID uint64) error {
-	if len(s.waiting) > 0 {
-		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
-	}
-	var err error
-	for i := range s.unsynced {
-		if a := &s.unsynced[i]; a.regionID == regionID {
-			a.wanted = true
-			err = refusal(replica.SplitPending, errors.New("the last split or merge is not durable"))
-		}
-	}
-	return err
 }
 
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
@@ -250,34 +174,26 @@ func (s *Store) stepEarlyVotes(p *peer) {
 }
 
 // checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create the peer that a message is for: the
-// peer exists but does not run yet (isPending), or another region still holds keys of its region. Otherwise there would be a peer
-// without data, whose leader sends it snapshots that this store has to refuse.
+// peer exists but does not run yet, or another region holds keys of its region, or would hold them again after a crash. Otherwise
+// there would be a peer without data, whose leader sends it snapshots that this store has to refuse.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
-	if s.isPending(msg.RegionID) {
+	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
 	}
 	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
 	}
+	if !s.isDurable(*msg.Range) {
+		return refusal(replica.SplitPending, fmt.Errorf("the deletion of keys of %v is not durable", *msg.Range))
+	}
 	return nil
 }
 
-// overlappingRegion returns another region that holds keys of a range on this store, except for merged ones. A destroyed peer holds its
-// keys until their deletion is durable: a crash may restore it, and then it deletes them once more.
+// overlappingRegion returns another region whose running peer holds keys of a range, except for merged ones.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
 	for _, p := range s.peers {
 		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {
 			return p.RegionID(), true
-		}
-	}
-	for i := range s.created {
-		if r := &s.created[i].Record.Region; r.ID != regionID && r.Range.Overlaps(keys) {
-			return r.ID, true
-		}
-	}
-	for i := range s.destroyed {
-		if d := &s.destroyed[i]; !d.durable && len(d.region.Peers) > 0 && d.region.Range.Overlaps(keys) {
-			return d.regionID, true
 		}
 	}
 	return 0, false
@@ -331,8 +247,8 @@ func (s *Store) regionsFrom(key []byte, version uint64) []region.Region {
 	for _, p := range s.peers {
 		add(p.Region())
 	}
-	for i := range s.created {
-		add(s.created[i].Record.Region)
+	for i := range s.turn.created {
+		add(s.turn.created[i].Record.Region)
 	}
 	slices.SortFunc(found, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
 	return found

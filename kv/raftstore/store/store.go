@@ -84,15 +84,10 @@ type Store struct {
 	cfg    Config
 	shared replica.Config
 
-	peers      []*peer           // ascending by region
-	byRegion   map[uint64]*peer  // the same peers
-	tombstones map[uint64]uint64 // region -> the last peer that was removed, for regions without a peer
-	destroyed  []destroyedPeer   // whose logs must still be removed
-
-	created    []replica.NewRegion // by the current turn
-	waiting    []waitingRegion     // until their split is applied again
-	unsynced   []unsyncedChange    // splits and merges that may not be durable
-	earlyVotes []replica.Message   // vote requests for regions whose split is pending, oldest first
+	slots      slots             // the state of each region
+	peers      []*peer           // those that run, ascending by region
+	unsynced   []rangeChange     // oldest first
+	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
 
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs
@@ -158,20 +153,26 @@ func (s *Store) enqueueAll() {
 	}
 }
 
-// add adds a replica to the store's peers.
+// add runs a replica. Its region becomes normal or uninitialized. A store has one peer of a region at a time, so all peers with
+// lower ids were removed.
 func (s *Store) add(r *replica.Replica) *peer {
+	sl, state := s.slot(r.RegionID()), uninitialized
+	if r.Initialized() {
+		state = normal
+	}
+	s.setState(sl, state)
 	p := &peer{Replica: r, stats: &s.stats}
+	sl.peer, sl.removed = p, max(sl.removed, r.Peer().ID-1)
 	i, _ := slices.BinarySearchFunc(s.peers, r.RegionID(), func(p *peer, id uint64) int {
 		return cmp.Compare(p.RegionID(), id)
 	})
 	s.peers = slices.Insert(s.peers, i, p)
-	s.byRegion[r.RegionID()] = p
 	s.setAwake(p, true)
 	s.enqueue(p)
 	return p
 }
 
-// remove removes a peer from the store, also if its Ready is in the current turn.
+// remove takes a peer out of the loop, also if its Ready is in the current turn. Only setState calls it.
 func (s *Store) remove(p *peer) {
 	s.wake(p)
 	s.setAwake(p, false)
@@ -179,7 +180,6 @@ func (s *Store) remove(p *peer) {
 	s.peers = slices.DeleteFunc(s.peers, is)
 	s.queue = slices.DeleteFunc(s.queue, is)
 	s.turn.processed = slices.DeleteFunc(s.turn.processed, is)
-	delete(s.byRegion, p.RegionID())
 }
 
 // Handle processes an event. Its consequences are effects of the next Turn. Handle may be called between Turn and Done.

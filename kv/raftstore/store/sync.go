@@ -2,15 +2,14 @@
 
 package store
 
-import "slices"
-
 // dataSync is the state of data syncs. At most one runs at a time.
 //
 //	waiting ──► turn: SyncData{token} ──► covered, with the applied index of each ──► DataSynced{token}: durable
 //	   ▲                                                                                │
 //	   └──── peers that need another sync, or came while one was running ◄──────────────┘
 type dataSync struct {
-	token   uint64
+	token   uint64 // of the last sync that has started
+	wanted  uint64 // a sync with this token must start, for a change of a peer's state
 	running bool
 	covered []coveredPeer // what the running sync makes durable
 	waiting []*peer       // for the next sync
@@ -31,15 +30,15 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync appends a SyncData effect to list if no sync is running and one is needed: peers are waiting, or a destroyed
-// peer is not covered by a sync yet (destroyedNeedSync). The sync gets the next token and is counted in stats.DataSyncs.
+// startDataSync appends a SyncData effect to list if no sync is running and one is needed: peers are waiting, or the store
+// itself needs one (changesNeedSync). The sync gets the next token and is counted in stats.DataSyncs.
 //
 // The effect follows the data writes of this turn, so the sync covers what is applied now. Each waiting peer is covered up to
-// the index that NeedsDataSync returns, and all of s.destroyed are covered. No peer is waiting afterwards. Entries applied
+// the index that NeedsDataSync returns. No peer is waiting afterwards. Entries applied
 // while the sync runs are not covered.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
-	if q.running || len(q.waiting) == 0 && !s.destroyedNeedSync() {
+	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {
 		return list
 	}
 	q.running = true
@@ -49,24 +48,20 @@ func (s *Store) startDataSync(list []Effect) []Effect {
 		q.covered = append(q.covered, coveredPeer{p, applied})
 	}
 	q.waiting = q.waiting[:0]
-	for i := range s.destroyed {
-		s.destroyed[i].covered = true
-	}
 	s.stats.DataSyncs++
 	return append(list, SyncData{q.token})
 }
 
-// destroyedNeedSync reports whether a sync must start for a destroyed peer, or for a split or merge that delays a snapshot.
-func (s *Store) destroyedNeedSync() bool {
-	return slices.ContainsFunc(s.destroyed, func(d destroyedPeer) bool { return !d.covered }) ||
-		slices.ContainsFunc(s.unsynced, func(a unsyncedChange) bool { return a.wanted && a.token == s.syncing.token })
-}
+// wantSyncAfter makes sure that another sync follows the one with this token.
+func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.wanted, token+1) }
+
+// changesNeedSync reports whether a sync must start for a destroyed peer, or for a change of a range that delays a snapshot.
+func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
 // dataSynced handles the end of a sync. A token other than the running sync's is ignored. Otherwise
 //
 //   - every covered peer knows what is durable (Replica.DataSynced), and its syncWanted is cleared, so that its next turn can
 //     request another sync. It is queued (enqueue), so that the next turn truncates its log;
-//   - covered destroyed peers are durable;
 //   - no sync is running.
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
@@ -80,7 +75,4 @@ func (s *Store) dataSynced(token uint64) {
 		s.enqueue(d.peer)
 	}
 	q.covered = q.covered[:0]
-	for i := range s.destroyed {
-		s.destroyed[i].durable = s.destroyed[i].durable || s.destroyed[i].covered
-	}
 }

@@ -18,9 +18,10 @@ var errTurnTwice = errors.New("store: Turn called again before Done")
 // turn is the state of the current turn.
 type turn struct {
 	work      replica.Work
-	processed []*peer  // whose Ready is in work
-	running   bool     // the driver is carrying out the effects
-	refused   []string // files of snapshots refused since the last turn
+	processed []*peer             // whose Ready is in work
+	created   []replica.NewRegion // by its splits; they run after it
+	running   bool                // the driver is carrying out the effects
+	refused   []string            // files of snapshots refused since the last turn
 }
 
 func (t *turn) discard(file string) { t.refused = append(t.refused, file) }
@@ -73,62 +74,120 @@ func (s *Store) finishTurn() {
 	s.forgetDestroyed()
 }
 
-// gather takes the Ready of each queued peer into one Work and returns its effects.
+// gather collects the work of one turn, and returns its effects. It has five phases:
+//
+//  1. takePending: what has come up since the last turn, and needs no peer.
+//  2. endPeers, before any Ready: a split must know which peers are gone, and a peer that ends must promise nothing more.
+//  3. takeReadies: each queued peer persists and applies.
+//  4. updateRegions, after all Readys: a new region takes over the vote that its peer without data may just have cast.
+//  5. checkAnswers: only now is it known which regions exist after this turn.
+//
+// Whether promises wait for a sync in the background depends on all of the work, so the effects come last.
 func (s *Store) gather() []Effect {
 	if s.ended() {
 		return nil
 	}
 	w := &s.turn.work
-	w.Answers, s.answers = s.answers, nil
-	direct := len(w.Answers)
-	w.Discards, s.turn.refused = s.turn.refused, nil
-	s.tickRemotes(w)
-	s.releasePromises(w)
+	s.takePending(w)
+	refused := len(w.Answers)
 	queue := s.queue
 	s.queue = nil
-	for _, p := range queue {
-		p.queued = false
-		if s.byRegion[p.RegionID()] != p {
-			continue // it was destroyed, or its region was merged in this turn
-		}
-		if p.ReadyToDestroy() && len(s.waiting) == 0 && !p.Applying() {
-			s.destroyPeer(p, w)
-			continue
-		}
-		if p.awake && p.CanHibernate() {
-			s.hibernateLeader(p)
-		}
-		answered := len(w.Answers)
-		if err := p.Ready(w); err != nil {
-			s.fail(err)
-			s.abortTurn()
-			return nil
-		}
-		for i := answered; i < len(w.Answers); i++ {
-			w.Answers[i].RegionID = p.RegionID()
-		}
-		s.removeMerged(p, w)
-		s.requestApply(p)
-		s.turn.processed = append(s.turn.processed, p)
-		s.requestDataSync(p)
+	err := s.takeReadies(s.endPeers(queue, w), w)
+	if err == nil {
+		err = s.updateRegions(w)
 	}
-	s.queue = append(queue[:0], s.queue...)
-	if err := s.addCreated(w); err != nil {
+	if err != nil {
 		s.fail(err)
 		s.abortTurn()
 		return nil
 	}
+	s.queue = append(queue[:0], s.queue...)
+	s.checkAnswers(w.Answers[refused:])
+	s.delayPromises(w)
+	return s.startApply(s.startLogSync(insertChecksums(s.effects(w), w.Checksums)))
+}
+
+// takePending adds the answers to refused requests, the files of refused snapshots, the store's heartbeats, and the promises that have
+// become durable.
+func (s *Store) takePending(w *replica.Work) {
+	w.Answers, s.answers = s.answers, nil
+	w.Discards, s.turn.refused = s.turn.refused, nil
+	s.tickRemotes(w)
+	s.releasePromises(w)
+}
+
+// endPeers ends the queued peers whose time has come (endPeer), and returns the others.
+func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
+	return slices.DeleteFunc(queue, func(p *peer) bool { return s.peer(p.RegionID()) != p || s.endPeer(p, w) })
+}
+
+// takeReadies takes the Ready of each peer. Peers with a snapshot come first: the snapshot was checked against the ranges before this
+// turn, and the peers that it replaces must not change them any more.
+func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
+	first := 0
+	for i, p := range queue {
+		if p.HasSnapshot() {
+			queue[first], queue[i] = p, queue[first]
+			first++
+		}
+	}
+	for _, p := range queue {
+		if s.peer(p.RegionID()) != p {
+			continue // its region was merged in this turn
+		}
+		if err := s.takeReady(p, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeReady takes the Ready of a peer. The decision to hibernate comes before it, because the Ready has the last append. The source
+// of a merge ends right after it, because the source must have no Ready once its data belongs to the target.
+func (s *Store) takeReady(p *peer, w *replica.Work) error {
+	p.queued = false
+	if p.awake && p.CanHibernate() {
+		s.hibernateLeader(p)
+	}
+	answered := len(w.Answers)
+	if err := p.Ready(w); err != nil {
+		return err
+	}
+	for i := answered; i < len(w.Answers); i++ {
+		w.Answers[i].RegionID = p.RegionID()
+	}
+	s.removeMerged(p, w)
+	s.turn.processed = append(s.turn.processed, p)
+	s.requestApply(p)
+	s.requestDataSync(p)
+	return nil
+}
+
+// updateRegions records how the Readys have changed the regions of this store, and creates and removes logs. Keys that the store has
+// given up are synced at once, because another region usually waits for them.
+func (s *Store) updateRegions(w *replica.Work) error {
+	for _, in := range w.Installs {
+		if sl := s.slot(in.RegionID); sl.state == uninitialized {
+			s.setState(sl, normal)
+		}
+	}
+	for _, keys := range w.Released {
+		s.rangeChanged(keys)
+		s.wantSyncAfter(s.syncing.token)
+	}
 	s.gcLogs(w)
-	for i := range w.Answers[direct:] {
-		a := &w.Answers[direct+i]
+	return s.addCreated(w)
+}
+
+// checkAnswers corrects the answers of peers for what other peers have done in the same turn.
+func (s *Store) checkAnswers(answers []replica.Answer) {
+	for i := range answers {
+		a := &answers[i]
 		a.Err = s.nameNeighbours(a.Err, 0)
-		if a.Read && a.Err == nil && s.byRegion[a.RegionID] == nil { // a merge in this turn changes or deletes the keys before the answer
+		if a.Read && a.Err == nil && s.peer(a.RegionID) == nil { // a merge changes or deletes the keys before the answer
 			a.Err, a.Term = &region.NotFoundError{RegionID: a.RegionID}, 0
 		}
 	}
-	s.delayPromises(w)
-	list := insertChecksums(s.effects(w), w.Checksums)
-	return s.startApply(s.startLogSync(list))
 }
 
 // insertChecksums inserts each checksum right after the write of its batch.
@@ -255,7 +314,7 @@ func (s *Store) finalEffects() []Effect {
 		p.RevokeLease(w)
 	}
 	s.shared.Outgoing.Release()
-	s.peers, s.queue, s.byRegion = nil, nil, map[uint64]*peer{}
+	s.peers, s.queue, s.slots, s.turn.created = nil, nil, slots{}, nil
 	w.Answers = append(s.answers, w.Answers...)
 	s.answers = nil
 	list := s.effects(w)

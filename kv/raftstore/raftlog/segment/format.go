@@ -6,6 +6,7 @@
 //	           state     term, vote, commit, truncated index and term, last index and term;
 //	                     with a pending snapshot: length of the file name; file name, header
 //	           removal   nothing
+//	           owned     owner; then as state
 //
 // A u32 is little endian, and the other numbers are uvarints. A block contains its own segment number and offset, so the old
 // blocks of a reused file are invalid. Its checksum covers the rest of the block.
@@ -31,6 +32,7 @@ const (
 	entryRecord = iota + 1
 	stateRecord
 	removalRecord
+	ownedRecord // a stateRecord with an Owner; only on disk
 )
 
 var (
@@ -89,7 +91,11 @@ type record struct {
 // appendTo appends the encoded record to p.
 func (r *record) appendTo(p []byte) []byte {
 	start := len(p)
-	p = appendNumbers(order.AppendUint32(p, 0), r.kind, r.region)
+	if p = order.AppendUint32(p, 0); r.state.Owner != 0 {
+		p = appendNumbers(p, ownedRecord, r.region, r.state.Owner)
+	} else {
+		p = appendNumbers(p, r.kind, r.region)
+	}
 	switch e, s := &r.entry, &r.state; r.kind {
 	case entryRecord:
 		p = append(appendNumbers(p, e.Index, e.Term, uint64(e.Type)), e.Data...)
@@ -107,6 +113,9 @@ func (r *record) appendTo(p []byte) []byte {
 func decodeRecord(p []byte) (r record, size int) {
 	size = int(order.Uint32(p))
 	p = readNumbers(p[lengthBytes:size:size], &r.kind, &r.region)
+	if r.kind == ownedRecord {
+		r.kind, p = stateRecord, readNumbers(p, &r.state.Owner)
+	}
 	var n uint64
 	switch e, s := &r.entry, &r.state; r.kind {
 	case entryRecord:

@@ -153,6 +153,8 @@ func (w writer) Install(region uint64, at raftlog.Position, in raftlog.Install) 
 	r.state.Install = &in
 }
 
+func (w writer) SetOwner(region, peer uint64) { w.change(region).state.Owner = peer }
+
 func (w writer) Installed(region uint64) { w.change(region).state.Install = nil }
 
 func (w writer) Create(region uint64, at raftlog.Position, h raft.HardState) {

@@ -1,0 +1,71 @@
+// Lease reads that race with the loop.
+
+package raftstore
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/raft"
+)
+
+// slowReader delays one call of Snapshot until a range has been deleted. Then the loop is slower than that reader.
+type slowReader struct {
+	engine.Engine
+	armed   atomic.Bool
+	deleted chan struct{}
+}
+
+func (e *slowReader) Snapshot() (engine.Snapshot, error) {
+	if e.armed.CompareAndSwap(true, false) {
+		<-e.deleted
+	}
+	return e.Engine.Snapshot()
+}
+
+func (e *slowReader) Write(b *engine.Batch, d engine.Durability) error {
+	err := e.Engine.Write(b, d)
+	for op := range b.Ops() {
+		if op.Kind == engine.OpDeleteRange {
+			close(e.deleted)
+			time.Sleep(time.Millisecond)
+			break
+		}
+	}
+	return err
+}
+
+func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
+	engines := map[uint64]*slowReader{}
+	runCluster(t, func(o *Options) {
+		engines[o.StoreID] = &slowReader{Engine: o.Data, deleted: make(chan struct{})}
+		o.Data = engines[o.StoreID]
+	}, func(c *cluster) {
+		old := c.leader(1, 2, 3)
+		require.NoError(c, old.write("k", "v"))
+		time.Sleep(5 * tick)
+		peer, done := old.view().Peer, make(chan struct{})
+		engines[old.id].armed.Store(true)
+		go func() {
+			defer close(done)
+			if value, err := old.read("k"); err == nil {
+				assert.Equal(c, "v", value)
+			}
+		}()
+		synctest.Wait() // the reader has checked the lease
+
+		c.cut(old.id)
+		next := c.leader(c.others(old.id)...)
+		time.Sleep(5 * tick)
+		require.NoError(c, next.store.ChangePeer(c.Context(), next.rc(), raft.ConfChangeRemoveNode, peer))
+		synctest.Wait()
+		old.store.ReportRegion(next.view().Region)
+		<-done
+	})
+}

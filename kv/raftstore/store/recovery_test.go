@@ -1,0 +1,261 @@
+// The life of a peer across crashes: replay must arrive at the state from before the crash. doc/bugs-we-had.md tells the stories.
+
+package store_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+func tinyLogs(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 8, 16 }
+
+func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 2})
+	s1, s2, s4 := c.Elect(1), c.Store(2), c.Store(4)
+	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	move := func(from, to uint64) {
+		do(s1.ReplaceVoter(from, to, 2))
+		do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, from), 2))
+	}
+	s1.MustPut("h", "old")
+	s1.HoldJobs = func(e store.Effect) bool { s, ok := e.(store.Stream); return ok && s.Header.RegionID == 1 }
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4))) // its snapshot is slow
+	do(s1.Split(1, "g"))
+	move(3, 4)
+	c.Isolate(s2) // it knows the voters 21, 22, 24
+	s1.MustPut("h", "new")
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 5), 2))
+	move(4, 5)
+	c.Tick(50) // peer 24 is destroyed, and its log removed
+
+	c.After = func(s *storetest.Store, e store.Effect) { // crash when the split is written
+		if w, ok := e.(store.WriteData); ok && s == s4 {
+			for op := range w.Batch.Ops() {
+				if op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2 {
+					s.Crash(storetest.KeepAll)
+				}
+			}
+		}
+	}
+	s1.HoldJobs = nil
+	storetest.Jobs[store.Stream](s1)[0].Finish()
+	c.Tick(5)
+	c.After = nil
+	s4.Restart(storetest.KeepAll)
+
+	c.Heal()
+	c.Network = func(m *replica.Message) storetest.Delivery { // stores 2 and 4 against 1, 3 and 5
+		if m.From.StoreID%2 != m.To.StoreID%2 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.Tick(60)
+	read := s2.Read("h")
+	c.Run()
+	left, right := s1.Put("h", "left"), s2.Put("h", "right")
+	c.Run()
+	assert.False(t, read.OK(), "store 2 serves %v", read.Values)
+	assert.False(t, left.OK() && right.OK(), "both leaders acknowledge a write")
+}
+
+// fill writes until the log of the key's region no longer has what an absent follower needs.
+func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
+	for i := range 40 {
+		leader.MustPut(key, fmt.Sprint(i))
+		c.Tick(1)
+	}
+}
+
+func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs}) // 1: [, b), 2: [b, )
+	s1, s3 := c.Elect(1), c.Store(3)
+	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	s1.MustPut("a7", "precious")
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
+	c.Tick(50) // store 3 has a tombstone of region 2
+
+	c.Isolate(s3)
+	do(s1.Split(1, "a3")) // 3: [a3, b)
+	do(s1.Split(3, "a6")) // 4: [a6, b)
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(4, 3), 4))
+	do(s1.Merge(4, 2)) // 2: [a6, )
+	fill(c, s1, "a4")
+
+	s3.HoldJobs = storetest.Is[store.Install] // installations take time
+	c.Heal()
+	c.Tick(30) // store 3 applies the first split, and accepts a snapshot of region 3
+	back := region.Peer{ID: 99, StoreID: 3}
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, back, 2))
+	require.Len(t, storetest.Jobs[store.Install](s3), 2)
+	s3.HoldJobs = nil
+	s3.LoseData() // kill -9: the engine has no log of its own
+	s3.Turn()
+	s3.FinishTurn()
+	for _, job := range storetest.Jobs[store.Install](s3) { // faster than the next turn
+		job.Finish()
+	}
+	c.Tick(30)
+
+	do(s1.ChangePeer(raft.ConfChangeAddNode, back, 2))
+	do(s1.TransferLeader(s3, 2))
+	read := s3.Read("a7")
+	c.MustSucceed(read)
+	assert.Equal(t, []string{"precious"}, read.Values)
+}
+
+func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	s1, s3 := c.Elect(1), c.Store(3)
+	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	s3.HoldJobs = storetest.Is[store.SyncData] // a slow flush
+	do(s1.Merge(2, 1))
+	do(s1.Split(1, "a5"))
+	s3.CrashDisks(storetest.KeepAll, storetest.LoseUnsynced)
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3), 1))
+
+	s3.HoldJobs, s3.MayFail = nil, true
+	s3.Start()
+	s3.Deliver(store.CurrentRegion{Region: c.Region(1)}) // before the replay has ended
+	c.Tick(30)
+	assert.NoError(t, s3.Err)
+	s3.Crash(storetest.KeepAll) // closing the engine flushes it
+	assert.NoError(t, s3.TryStart())
+}
+
+func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	s1, s3 := c.Elect(1), c.Store(3)
+	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(50) }
+	s1.MustPut("a", "v")
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(3, 3), 3))
+	empty := region.Peer{ID: 98, StoreID: 3}
+	c.Network = storetest.DropTypes(raft.MsgSnap)
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, empty, 2))
+	do(s1.Merge(1, 2))
+	do(s1.ChangePeer(raft.ConfChangeRemoveNode, empty, 2))
+	do(s1.Merge(2, 3))
+	c.Heal()
+	do(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 99, StoreID: 3}, 3))
+	for range 5 { // the scheduler's answers
+		c.Tick(100)
+		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: c.Regions()}, store.UnknownRegion{RegionID: 2, Holders: c.Regions()})
+	}
+	assert.True(t, s3.View(1).Removed, "the source is destroyed")
+	assert.NotZero(t, s3.Applied(3).Index, "the new replica gets its data")
+}
+
+// askForVote delivers a vote request of term 9 for a peer of region 2 ["g", end) on a store, and reports whether the peer grants it.
+func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
+	c := s.Cluster
+	m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
+	m.RegionID, m.From, m.To = 2, storetest.Peer(2, candidate), region.Peer{ID: peerID, StoreID: s.ID}
+	m.Raft.From, m.Raft.To = m.From.ID, peerID
+	m.Epoch, m.Range = region.Epoch{ConfVer: confVer, Version: 2}, &region.Range{Start: []byte("g")}
+	before := len(c.SentBy(s, raft.MsgVoteResp))
+	for range 2 { // the first request may only make room for the peer
+		c.Deliver(m)
+		c.Run()
+	}
+	answers := c.SentBy(s, raft.MsgVoteResp)[before:]
+	return len(answers) > 0 && !answers[0].Raft.Reject
+}
+
+// Peer 99 has no data, so only the log knows of it. Its predecessor must not take over that log, which would be removed with it.
+func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
+	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
+	require.True(t, askForVote(s, 1, 99, 3))
+	s.Restart(storetest.LoseUnsynced)
+	assert.False(t, askForVote(s, 1, 24, 1), "peer 24 was removed before peer 99 was added")
+	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
+}
+
+func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		c := storetest.New(t, storetest.Options{Spares: 1})
+		leader, s := c.Elect(1), c.Store(4)
+		leader.MustPut("h", "1")
+		require.True(t, askForVote(s, 1, 99, 3))
+		if restart {
+			s.Restart(storetest.LoseUnsynced)
+		}
+		change(leader, addNode, storetest.Peer(1, 4))
+		c.Tick(5)
+		c.Network = dropTarget
+		c.MustSucceed(leader.Split(1, "g")) // names peer 24
+		c.Tick(1)
+		assert.Equal(t, storetest.NoValue, s.Get("h"))
+		assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
+	}
+}
+
+// Store 3 has applied only the PrepareMerge of each region. Both were rolled back, and later merged into region 3.
+func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 3})
+	s1, s3 := c.Elect(1), c.Store(3)
+	c.Tick(1)
+	c.MustSucceed(s1.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
+	c.Tick(50)
+	c.Isolate(s3)
+	var b engine.Batch
+	for id := uint64(1); id <= 2; id++ {
+		r := s3.View(id).Region
+		r.Epoch = region.Epoch{ConfVer: 2, Version: 2}
+		replica.PutRecord(&b, &replica.Record{Peer: storetest.Peer(id, 3), Region: r, ConfState: raft.ConfState{Voters: []uint64{10*id + 1}},
+			Merging: &replica.Merging{Target: 3 - id, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}}})
+	}
+	require.NoError(t, s3.Data.Write(&b, engine.Synced))
+	s3.Restart(storetest.KeepAll)
+	holders := []region.Region{{ID: 3, Epoch: region.Epoch{ConfVer: 2, Version: 9}}}
+	for range 2 {
+		c.Tick(110)
+		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: holders}, store.UnknownRegion{RegionID: 2, Holders: holders})
+	}
+	c.Run()
+	assert.Zero(t, s3.Core.Stats().Peers)
+}
+
+// A reader may have checked the lease long before. It must find another view once the keys are gone, however they go.
+func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
+	for _, bySnapshot := range []bool{false, true} {
+		c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { tinyLogs(cfg); cfg.Raft.ReadMode = raft.ReadLease }})
+		old := c.Elect(3)
+		old.MustPut("h", "1")
+		c.Tick(2)
+		c.Isolate(old)
+		leased := old.View()
+		require.NotZero(t, leased.LeaseUntil)
+		deleted := false
+		c.After = func(s *storetest.Store, e store.Effect) {
+			if s == old && !deleted && storetest.Is[store.WriteData](e) && s.Get("h") == storetest.NoValue {
+				deleted = true
+				assert.NotEqual(t, leased.Installs, s.View().Installs)
+			}
+		}
+		if bySnapshot { // of the left part, before the old leader has had another turn
+			left := leased.Region
+			left.Epoch.Version, left.Range.End = 2, []byte("g")
+			header := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1), To: leased.Peer, Region: left,
+				Term: 20, Position: raftlog.Position{Index: 50, Term: 20}, ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}}}
+			old.HoldJobs = storetest.Is[store.Install]
+			old.Deliver(store.SnapshotReceived{Header: header, File: "left"})
+		} else {
+			old.Deliver(store.CurrentRegion{Region: region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}}})
+		}
+		c.Run()
+		assert.True(t, deleted)
+	}
+}

@@ -1,0 +1,172 @@
+// The state of a region's peer on this store, as TiKV's PeerState has it: one value for each region, and one table of its changes.
+//
+//	            ┌── message ──► uninitialized ── snapshot ──┐
+//	            │                     │ split               ▼
+//	absent ─────┼── split ───────► creating ── Done ─────► normal ── removal, merge ──► destroyed
+//	   ▲        │                     ▲ replay                                              │ sync of the data
+//	   │        └── Open ──────────► waiting                                                ▼
+//	   └──────────────────────── Done ─────────────────── logRemoved ◄──── gcLogs ───── tombstone
+//
+// A peer lives in two places. The log is synced whenever it has a promise. The data store has the record, and a crash may undo any
+// suffix of its writes. So after a crash the record may be several states behind the log, and three rules make replay arrive at the
+// same state again:
+//
+//	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as a removal,
+//	    only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
+//	P2  The log gives up nothing that replay may need: not the log of a destroyed peer before its tombstone is durable, and no log at
+//	    all while a region is waiting.
+//	P3  Keys get a new owner from outside the log, by a snapshot, only when every earlier change of their owner is durable
+//	    (checkDurable). So replay never touches the keys of an accepted snapshot.
+
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/region"
+)
+
+// peerState says what this store has of a region.
+type peerState uint8
+
+// The states, with what each has on disk. "As before" is no record, or the tombstone of an earlier peer.
+const (
+	//                               runs  record in the data store                log
+	absent        peerState = iota // no    as before                               none, or only a term and a vote
+	uninitialized                  // yes   as before                               the same; it names its owner once it is written
+	creating                       // no    written by this turn                    created by this turn, and synced before the record
+	waiting                        // no    none: a crash has undone the split      as the peer has left it
+	normal                         // yes   live, or as before during the first installation   entries, or a snapshot to install
+	destroyed                      // no    a tombstone that a crash may undo       as the peer has left it
+	tombstone                      // no    a durable tombstone                     as the peer has left it
+	logRemoved                     // no    a durable tombstone                     removed by this turn
+	numStates
+)
+
+// transitions has the states that may follow each state. Open starts from absent.
+var transitions = [numStates][]peerState{
+	absent:        {uninitialized, creating, waiting, normal, destroyed},
+	uninitialized: {normal, creating, destroyed, absent},
+	creating:      {normal},
+	waiting:       {creating},
+	normal:        {destroyed},
+	destroyed:     {tombstone},
+	tombstone:     {logRemoved},
+	logRemoved:    {absent},
+}
+
+func (st peerState) String() string {
+	return [numStates]string{"absent", "uninitialized", "creating", "waiting", "normal", "destroyed", "tombstone", "logRemoved"}[st]
+}
+
+// transient reports whether the store moves a region out of this state by itself.
+func (st peerState) transient() bool { return st != absent && st != normal }
+
+// slot is the place of a region on this store. Successive peers of the region occupy it, in the order of their ids.
+type slot struct {
+	regionID uint64
+	state    peerState
+	peer     *peer  // while it runs; otherwise nil
+	removed  uint64 // peers with ids up to this one were removed from the region, and never run again
+	token    uint64 // of the last sync of the data that started before the peer was destroyed
+}
+
+// slots has the slot of every region that this store has ever known.
+type slots struct {
+	byRegion map[uint64]*slot
+	byState  [numStates][]*slot // an index of the transient states, oldest first
+}
+
+// slot returns the slot of a region. An unknown region is absent; setState keeps its slot.
+func (s *Store) slot(regionID uint64) *slot {
+	if sl := s.slots.byRegion[regionID]; sl != nil {
+		return sl
+	}
+	return &slot{regionID: regionID}
+}
+
+// peer returns the running peer of a region; nil if there is none.
+func (s *Store) peer(regionID uint64) *peer {
+	if sl := s.slots.byRegion[regionID]; sl != nil {
+		return sl.peer
+	}
+	return nil
+}
+
+// inState returns the slots in a transient state, oldest first. The caller may change their states while it iterates.
+func (s *Store) inState(st peerState) []*slot { return slices.Clone(s.slots.byState[st]) }
+
+// count returns the number of slots in a transient state.
+func (s *Store) count(st peerState) int { return len(s.slots.byState[st]) }
+
+// setState changes the state of a slot, and panics if transitions forbids that. If peers don't run in the new state, the slot's peer
+// leaves the loop. The state destroyed requests the sync of the data that ends it.
+func (s *Store) setState(sl *slot, to peerState) {
+	if !slices.Contains(transitions[sl.state], to) {
+		panic(fmt.Sprintf("store: region %d can't go from state %v to %v", sl.regionID, sl.state, to))
+	}
+	index := &s.slots.byState
+	index[sl.state] = slices.DeleteFunc(index[sl.state], func(other *slot) bool { return other == sl })
+	if to.transient() {
+		index[to] = append(index[to], sl)
+	}
+	sl.state, s.slots.byRegion[sl.regionID] = to, sl
+	if sl.peer != nil && to != normal && to != uninitialized {
+		s.remove(sl.peer)
+		sl.peer = nil
+	}
+	if to == destroyed {
+		sl.token = s.syncing.token
+		s.wantSyncAfter(sl.token)
+	}
+}
+
+// superseded reports whether a split must not create a peer, because the region is past that peer's beginning on this store: the
+// peer was removed, or has got a snapshot. Otherwise the peer would come back with an empty log and without its votes. The answer
+// for a waiting region is always no: its log shows that the split has created the peer before the crash (P1).
+func (s *Store) superseded(regionID, peerID uint64) bool {
+	switch sl := s.slot(regionID); {
+	case sl.state == waiting:
+		return false
+	case sl.peer != nil && sl.peer.Peer().ID == peerID:
+		return sl.peer.Removed() || sl.state == normal
+	default:
+		return peerID <= sl.removed
+	}
+}
+
+// rangeChange says that keys have got another owner on this store, or none, and that a crash may still undo it.
+type rangeChange struct {
+	keys  region.Range
+	token uint64 // of the last sync of the data that started before the change; the next one makes it durable
+}
+
+// rangeChanged records a change of the current turn.
+func (s *Store) rangeChanged(keys region.Range) {
+	s.unsynced = append(s.unsynced, rangeChange{keys, s.syncing.token})
+}
+
+// changesSynced handles the end of the sync of the data with this token: all changes before its start are durable.
+func (s *Store) changesSynced(token uint64) {
+	if token != s.syncing.token {
+		return
+	}
+	s.unsynced = slices.DeleteFunc(s.unsynced, func(c rangeChange) bool { return c.token < token })
+	for _, sl := range s.inState(destroyed) {
+		if sl.token < token {
+			s.setState(sl, tombstone)
+		}
+	}
+}
+
+// isDurable reports whether a crash can't undo any change of the owners of a range. If it can, a sync of the data starts.
+func (s *Store) isDurable(keys region.Range) bool {
+	for _, c := range slices.Backward(s.unsynced) {
+		if c.keys.Overlaps(keys) {
+			s.wantSyncAfter(c.token)
+			return false
+		}
+	}
+	return true
+}
