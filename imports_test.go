@@ -45,6 +45,7 @@ var directions = map[string][]string{
 	"kv/region/regionbin":    {"kv/region", "raft"},
 	"kv/region/regionpb":     {"kv/region", "proto/metapb", "proto/kvrpcpb"},
 	"kv/server/latch":        {},
+	"kv/sys/launcher":        {},
 	"kv/sys/listener":        {},
 	"kv/sys/security":        {},
 	"kv/server/codec":        {},
@@ -88,9 +89,9 @@ var directions = map[string][]string{
 	"kv/tools/admin":         {"kv/region", "kv/sys/security", "scheduler/client"},
 	"kv/tools/shell":         {"kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
-	"kv/tools/play":          {"kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
+	"kv/tools/play":          {"kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
 	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                     {"kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv":                     {"kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},
@@ -101,7 +102,7 @@ var directions = map[string][]string{
 	"scheduler/httpapi":             {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/region", "proto/..."},
 	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/sys/atomicfile", "kv/sys/listener", "kv/sys/security"},
 	"scheduler/client":              {"scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
-	"scheduler":                     {"scheduler/...", "kv/sys/listener", "kv/sys/security"},
+	"scheduler":                     {"kv/sys/launcher", "scheduler/...", "kv/sys/listener", "kv/sys/security"},
 
 	"labs/...":           {"labs/...", "doc/style"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
@@ -111,7 +112,7 @@ var directions = map[string][]string{
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.
-var standardOnly = []string{"raft", "raft/rafttest", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
+var standardOnly = []string{"kv/sys/launcher", "raft", "raft/rafttest", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
 
 //go:embed go.mod
 var goMod []byte

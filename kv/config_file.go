@@ -39,7 +39,7 @@ func applyConfig(cmd *cobra.Command, path string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		flag := cmd.Flags().Lookup(name)
-		if flag == nil || flag.Hidden || name == configFlag || name == "help" {
+		if flag == nil || name == configFlag || name == "help" {
 			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help", path, name,
 				cmd.CommandPath())
 		}

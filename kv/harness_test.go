@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/play"
 )
 
@@ -24,7 +25,7 @@ const (
 	stepLimit = 5 * time.Minute
 )
 
-var program = play.Program{Env: []string{asProgram + "=1"}}
+var program = launcher.Program{Env: []string{asProgram + "=1"}}
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
@@ -42,9 +43,9 @@ func step(t *testing.T) context.Context {
 }
 
 // run starts kv with arguments. The end of the test kills it.
-func run(t *testing.T, p play.Program, args ...string) *play.Process {
+func run(t *testing.T, p launcher.Program, args ...string) *launcher.Process {
 	t.Helper()
-	process, err := play.StartProcess(p, filepath.Join(t.TempDir(), "log"), args...)
+	process, err := launcher.Start(p, filepath.Join(t.TempDir(), "log"), args...)
 	require.NoError(t, err)
 	t.Cleanup(process.Kill)
 	return process
@@ -57,7 +58,7 @@ func serveArgs(dir, engine string) []string {
 }
 
 // serveStandalone starts a standalone store, and returns the address of its scheduler too.
-func serveStandalone(t *testing.T, p play.Program, dir, engine string) (process *play.Process, scheduler string) {
+func serveStandalone(t *testing.T, p launcher.Program, dir, engine string) (process *launcher.Process, scheduler string) {
 	t.Helper()
 	process = run(t, p, serveArgs(dir, engine)...)
 	fields, err := process.AwaitReady(step(t))
@@ -65,7 +66,7 @@ func serveStandalone(t *testing.T, p play.Program, dir, engine string) (process 
 	return process, fields["scheduler"]
 }
 
-func awaitExit(t *testing.T, p *play.Process) (status int) {
+func awaitExit(t *testing.T, p *launcher.Process) (status int) {
 	t.Helper()
 	status, err := p.Wait(step(t))
 	require.NoError(t, err, p.Log())

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/play"
 )
 
@@ -29,8 +30,8 @@ func init() {
 }
 
 // limited returns the program, run under ulimit with the given arguments.
-func limited(limit string) play.Program {
-	return play.Program{Command: []string{"sh", "-c", "ulimit " + limit + `; exec "$0" "$@"`, os.Args[0]}, Env: program.Env}
+func limited(limit string) launcher.Program {
+	return launcher.Program{Command: []string{"sh", "-c", "ulimit " + limit + `; exec "$0" "$@"`, os.Args[0]}, Env: program.Env}
 }
 
 func TestIdleConnectionsLeaveFileDescriptorsForWrites(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/sys/security"
-	"tinykv/kv/tools/play"
 	"tinykv/raft"
 )
 
@@ -45,15 +45,12 @@ type serveFlags struct {
 	node.Config
 	certificates                           security.Files
 	configFile, reads, logLevel, logFormat string
-	exitWithParent                         bool
 }
 
 func newServeCommand() *cobra.Command {
 	cmd, flags := serveCommand()
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if flags.exitWithParent {
-			go exitWithInput(os.Stdin)
-		}
+		launcher.ExitWithParent()
 		if err := flags.complete(cmd); err != nil {
 			return err
 		}
@@ -116,8 +113,6 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+node.ExtraOptimizations())
 	flags.StringSliceVar(&f.Without, "without", nil, "optimizations to turn off, for measurements: "+node.Optimizations())
 	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores")
-	flags.BoolVar(&f.exitWithParent, play.ExitWithParentFlag, false, "exit when the standard input ends")
-	_ = flags.MarkHidden(play.ExitWithParentFlag) // for package play; the flag exists
 	return cmd, f
 }
 
@@ -153,12 +148,6 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 		}
 	}
 	return nil
-}
-
-// exitWithInput ends the process when r ends, which is when the parent process ends.
-func exitWithInput(r io.Reader) {
-	_, _ = io.Copy(io.Discard, r)
-	os.Exit(1)
 }
 
 // serve runs a store until a signal, or a failure.

@@ -96,7 +96,6 @@ func TestBadConfigurationFilesAreRefused(t *testing.T) {
 		"log-entries = 1.5":                "log-entries: it can't be a float64",
 		"data_dir = \"x\"":                 `no setting "data_dir"`,
 		"config = \"x\"":                   `no setting "config"`,
-		"exit-with-parent = true":          `no setting "exit-with-parent"`,
 		"engine = ":                        "line 1",
 		"tick = 5":                         "tick",
 		"region-max-size = 5":              "use a number with a unit",

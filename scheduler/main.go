@@ -23,6 +23,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/sys/listener"
 	"tinykv/kv/sys/security"
 	"tinykv/scheduler/node"
@@ -46,6 +47,7 @@ type options struct {
 }
 
 func main() {
+	launcher.ExitWithParent()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := newCommand().ExecuteContext(ctx); err != nil {

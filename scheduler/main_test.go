@@ -8,12 +8,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"tinykv/kv/sys/launcher"
 	"tinykv/scheduler/client"
 )
 
@@ -42,59 +40,48 @@ func init() {
 	}
 }
 
-// process is a scheduler process and its log.
-type process struct {
-	*exec.Cmd
-	mu  sync.Mutex
-	log bytes.Buffer
-}
-
-func (p *process) Write(text []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.Write(text)
-}
-
-func (p *process) text() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.String()
-}
-
-func launch(t testing.TB, args ...string) *process {
+// launch starts a scheduler. The end of the test kills it.
+func launch(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(10+*kills)*time.Minute)
-	t.Cleanup(cancel)
-	p := &process{Cmd: exec.CommandContext(ctx, os.Args[0], args...)}
-	p.Env = append(os.Environ(), asProgram+"=1")
-	p.Stderr = p
-	require.NoError(t, p.Start())
+	p, err := launcher.Start(launcher.Program{Env: []string{asProgram + "=1"}}, filepath.Join(t.TempDir(), "log"), args...)
+	require.NoError(t, err)
+	t.Cleanup(p.Kill)
 	return p
 }
 
-// awaitAddress waits until the scheduler serves, and returns its address.
-func (p *process) awaitAddress(t testing.TB) string {
+// awaitAddress waits until a scheduler serves, and returns its address.
+func awaitAddress(t testing.TB, p *launcher.Process) string {
 	t.Helper()
-	serves := regexp.MustCompile(`scheduler serves" addr=(\S+)`)
-	require.Eventually(t, func() bool { return serves.MatchString(p.text()) }, 3*time.Minute, 5*time.Millisecond)
-	return serves.FindStringSubmatch(p.text())[1]
+	fields, err := p.AwaitReady(t.Context())
+	require.NoError(t, err, p.Log())
+	return fields["scheduler"]
+}
+
+// awaitExit returns the exit status of a scheduler, or -1 if a signal has killed it.
+func awaitExit(t *testing.T, p *launcher.Process) int {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	status, err := p.Wait(ctx)
+	require.NoError(t, err, p.Log())
+	return status
 }
 
 // gRPC waits two minutes for a client that has connected and sends nothing. The process of this test has one minute.
 func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	p := launch(t, "--data-dir", t.TempDir(), "--listen-client-urls", anyPort)
-	silent, err := net.Dial("tcp", p.awaitAddress(t))
+	silent, err := net.Dial("tcp", awaitAddress(t, p))
 	require.NoError(t, err)
 	defer silent.Close()
-	require.NoError(t, p.Process.Signal(syscall.SIGTERM))
-	assert.NoError(t, p.Wait(), p.text())
+	p.Signal(syscall.SIGTERM)
+	assert.Zero(t, awaitExit(t, p), p.Log())
 }
 
 func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	dir, last := t.TempDir(), uint64(0)
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT} {
 		p := launch(t, "--data-dir", dir, "--listen-client-urls", anyPort)
-		pd, err := client.New(client.Options{Addrs: []string{p.awaitAddress(t)}})
+		pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
 		require.NoError(t, err)
 		for range 100 {
 			ts, err := pd.Timestamp(t.Context())
@@ -103,29 +90,25 @@ func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 			last = ts.Uint64()
 		}
 		_ = pd.Close()
-		require.NoError(t, p.Process.Signal(end))
-		err = p.Wait()
-		assert.Equal(t, end == syscall.SIGKILL, err != nil, "%v: %v\n%s", end, err, p.text())
+		p.Signal(end)
+		assert.Equal(t, end == syscall.SIGKILL, awaitExit(t, p) != 0, "%v\n%s", end, p.Log())
 	}
 }
 
-// freeURL returns a URL that no other test takes: a UDP socket reserves the port. Outgoing connections use greater ports.
+// freeURL returns a URL that no other test takes.
 func freeURL(t *testing.T) string {
 	t.Helper()
-	for {
-		reserved, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", 22000+rand.IntN(10000)))
-		if err == nil {
-			t.Cleanup(func() { reserved.Close() })
-			return "http://" + reserved.LocalAddr().String()
-		}
-	}
+	addr, err := launcher.Reserve()
+	require.NoError(t, err)
+	t.Cleanup(addr.Release)
+	return "http://" + addr.String()
 }
 
 // group is three schedulers of one cluster.
 type group struct {
 	args      [3][]string
 	urls      [3]string // for clients
-	processes [3]*process
+	processes [3]*launcher.Process
 }
 
 func launchGroup(t *testing.T) *group {
@@ -141,7 +124,7 @@ func launchGroup(t *testing.T) *group {
 		g.processes[i] = launch(t, g.args[i]...)
 	}
 	for _, p := range g.processes {
-		p.awaitAddress(t)
+		awaitAddress(t, p)
 	}
 	return g
 }
@@ -152,8 +135,7 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	members, err := pd.Members(t.Context())
 	require.NoError(t, err)
 	leader := slices.Index(g.urls[:], members.Leader.URLs[0])
-	require.NoError(t, g.processes[leader].Process.Kill())
-	_ = g.processes[leader].Wait()
+	g.processes[leader].Kill()
 	return leader
 }
 
@@ -213,7 +195,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 		require.NoError(t, allocate())
 		outages = append(outages, time.Since(began).Round(time.Millisecond))
 		g.processes[killed] = launch(t, g.args[killed]...)
-		g.processes[killed].awaitAddress(t)
+		awaitAddress(t, g.processes[killed])
 	}
 	close(done)
 	require.NoError(t, callers.Wait())
@@ -229,8 +211,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 // BenchmarkTimestampsOfAProcess has 256 callers for each processor, which share one client.
 func BenchmarkTimestampsOfAProcess(b *testing.B) {
 	p := launch(b, "--data-dir", b.TempDir(), "--listen-client-urls", anyPort)
-	defer func() { _, _ = p.Process.Kill(), p.Wait() }()
-	pd, err := client.New(client.Options{Addrs: []string{p.awaitAddress(b)}})
+	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(b, p)}})
 	require.NoError(b, err)
 	defer pd.Close()
 	b.SetParallelism(256)
@@ -247,13 +228,9 @@ func BenchmarkTimestampsOfAProcess(b *testing.B) {
 }
 
 func TestLostDirectoryIsRecovered(t *testing.T) {
-	start := func(args ...string) (*process, string) {
+	start := func(args ...string) (*launcher.Process, string) {
 		p := launch(t, append(args, "--listen-client-urls", anyPort)...)
-		return p, p.awaitAddress(t)
-	}
-	kill := func(p *process) {
-		require.NoError(t, p.Process.Kill())
-		_ = p.Wait()
+		return p, awaitAddress(t, p)
 	}
 	connect := func(addr string, cluster uint64) *client.Client {
 		pd, err := client.New(client.Options{Addrs: []string{addr}, ClusterID: cluster})
@@ -267,14 +244,14 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	require.NoError(t, err)
 	id, err := pd.AllocID(t.Context())
 	require.NoError(t, err)
-	kill(p)
+	p.Kill()
 
 	advice, dir := fmt.Sprint("--recover-cluster ", pd.ClusterID()), t.TempDir()
 	p, addr = start("--data-dir", dir)
 	_, err = connect(addr, pd.ClusterID()).AllocID(t.Context())
 	require.ErrorIs(t, err, client.ErrOtherCluster)
-	kill(p) // then all of its log has arrived
-	assert.Contains(t, p.text(), advice)
+	p.Kill()
+	assert.Contains(t, p.Log(), advice)
 
 	_, addr = start(append([]string{"--data-dir", dir}, strings.Fields(advice)...)...)
 	pd = connect(addr, pd.ClusterID())
@@ -292,9 +269,8 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 	} {
 		args := []string{"--data-dir", t.TempDir(), "--listen-client-urls", anyPort}
 		p := launch(t, args...)
-		p.awaitAddress(t)
-		require.NoError(t, p.Process.Kill())
-		_ = p.Wait()
+		awaitAddress(t, p)
+		p.Kill()
 		found, err := filepath.Glob(filepath.Join(args[1], file))
 		require.NoError(t, err)
 		require.Len(t, found, 1)
@@ -304,11 +280,10 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 		require.NoError(t, errors.Join(err, f.Close()))
 
 		p = launch(t, args...)
-		_ = p.Wait()
-		assert.Equal(t, 1, p.ProcessState.ExitCode(), file)
-		assert.Contains(t, p.text(), "--recover-cluster", file)
-		assert.Contains(t, p.text(), args[1], file)
-		assert.Equal(t, 1, strings.Count(p.text(), "\n"), p.text())
+		assert.Equal(t, 1, awaitExit(t, p), file)
+		assert.Contains(t, p.Log(), "--recover-cluster", file)
+		assert.Contains(t, p.Log(), args[1], file)
+		assert.Equal(t, 1, strings.Count(p.Log(), "\n"), p.Log())
 	}
 }
 
@@ -340,14 +315,9 @@ func TestStartErrors(t *testing.T) {
 		"port out of range": {[]string{"--data-dir", untouched, "--listen-client-urls", "http://127.0.0.1:99999"}, "--listen-client-urls"},
 	} {
 		p := launch(t, c.args...)
-		_ = p.Wait()
-		text := p.text()
-		assert.Equal(t, 1, p.ProcessState.ExitCode(),
-			"%s: status %d, want one line with %q\n%s", name, p.ProcessState.ExitCode(), c.want, text)
-		assert.Contains(t, text, c.want,
-			"%s: status %d, want one line with %q\n%s", name, p.ProcessState.ExitCode(), c.want, text)
-		assert.Equal(t, 1, strings.Count(text, "\n"),
-			"%s: status %d, want one line with %q\n%s", name, p.ProcessState.ExitCode(), c.want, text)
+		assert.Equal(t, 1, awaitExit(t, p), "%s\n%s", name, p.Log())
+		assert.Contains(t, p.Log(), c.want, name)
+		assert.Equal(t, 1, strings.Count(p.Log(), "\n"), "%s: want one line\n%s", name, p.Log())
 	}
 	_, err = os.Stat(untouched)
 	assert.True(t, os.IsNotExist(err), "%s was made", untouched)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/play"
 )
 
@@ -67,7 +68,7 @@ func startCluster(b *testing.B, reads string) *play.Cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := play.Start(ctx, play.Config{
-		Dir: b.TempDir(), Stores: 3, Program: play.Program{Command: []string{binary}}, TickInterval: 100 * time.Millisecond,
+		Dir: b.TempDir(), Stores: 3, Program: launcher.Program{Command: []string{binary}}, TickInterval: 100 * time.Millisecond,
 		// Each benchmark chooses its regions, so none splits by load.
 		Flags: []string{"--log-level", "error", "--reads", reads, "--region-split-qps", "0", "--with=" + *with, "--without=" + *without},
 	})

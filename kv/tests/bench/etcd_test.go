@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+
+	"tinykv/kv/sys/launcher"
 )
 
 // memberEnv tells this program to be a member of etcd; its value is a member as JSON.
@@ -45,7 +46,7 @@ func (m member) serve() error {
 	case <-time.After(time.Minute):
 		return fmt.Errorf("member %s is not ready after a minute", m.Name)
 	}
-	fmt.Println("ready")
+	fmt.Println("ready name=" + m.Name)
 	<-ended
 	return nil
 }
@@ -58,6 +59,7 @@ func beMember() {
 	if text == "" {
 		return
 	}
+	launcher.ExitWithParent()
 	var m member
 	err := json.Unmarshal([]byte(text), &m)
 	if err == nil {
@@ -79,7 +81,7 @@ func startEtcd(b *testing.B) *system {
 		peers = append(peers, fmt.Sprintf("m%d=http://%s", i, addrs[3+i]))
 	}
 	sys := &system{}
-	var members []child // none is ready before a majority runs
+	var members []*launcher.Process // none is ready before a majority runs
 	for i := range 3 {
 		m := member{Name: fmt.Sprintf("m%d", i), Dir: filepath.Join(dir, fmt.Sprint(i)), Client: addrs[i], Peer: addrs[3+i],
 			Cluster: strings.Join(peers, ",")}
@@ -87,11 +89,14 @@ func startEtcd(b *testing.B) *system {
 		if err != nil {
 			b.Fatal(err)
 		}
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), memberEnv+"="+string(text))
-		members = append(members, start(b, cmd))
+		members = append(members, start(b, launcher.Program{Env: []string{memberEnv + "=" + string(text)}}))
 	}
-	sys.pids = readyAll(b, members)
+	for _, m := range members {
+		if _, err := m.AwaitReady(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+		sys.pids = append(sys.pids, m.PID())
+	}
 	clients := make([]*clientv3.Client, connections)
 	for i := range clients {
 		c, err := clientv3.New(clientv3.Config{Endpoints: addrs[:3], DialTimeout: 10 * time.Second})

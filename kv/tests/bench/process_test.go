@@ -3,84 +3,38 @@
 package bench
 
 import (
-	"bufio"
+	"context"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/launcher"
 )
 
-// child is a program that was started, and says "ready ..." on a line of its own when it serves.
-type child struct {
-	cmd   *exec.Cmd
-	lines *bufio.Scanner
-}
-
-// start starts a program, which is ended with the benchmark.
-func start(b *testing.B, cmd *exec.Cmd) child {
+// start starts a server, which stops when the benchmark ends.
+func start(b *testing.B, program launcher.Program, args ...string) *launcher.Process {
 	b.Helper()
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+	p, err := launcher.Start(program, filepath.Join(b.TempDir(), "log"), args...)
 	require.NoError(b, err)
-	require.NoError(b, cmd.Start())
-	b.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
-		assert.NoError(b, cmd.Wait(), cmd.Path)
-	})
-	return child{cmd, bufio.NewScanner(out)}
+	b.Cleanup(func() { assert.NoError(b, p.Stop(context.Background()), p.Log()) })
+	return p
 }
 
-// ready waits until the program serves, and returns the line that says so.
-func (c child) ready(b *testing.B) string {
+// freeAddrs returns addresses that are reserved until the benchmark ends.
+func freeAddrs(b *testing.B, n int) (addrs []string) {
 	b.Helper()
-	for c.lines.Scan() {
-		if strings.HasPrefix(c.lines.Text(), "ready") {
-			return c.lines.Text()
-		}
-	}
-	b.Fatalf("%s ended before it was ready", c.cmd.Path)
-	return ""
-}
-
-// readyAll waits until all of them serve, and returns their process ids.
-func readyAll(b *testing.B, children []child) (pids []int) {
-	b.Helper()
-	for _, c := range children {
-		c.ready(b)
-		pids = append(pids, c.cmd.Process.Pid)
-	}
-	return pids
-}
-
-// fields are the words NAME=VALUE of a line.
-func fields(line string) map[string]string {
-	all := map[string]string{}
-	for _, field := range strings.Fields(line) {
-		name, value, _ := strings.Cut(field, "=")
-		all[name] = value
-	}
-	return all
-}
-
-// freeAddrs returns free addresses.
-func freeAddrs(b *testing.B, n int) []string {
-	b.Helper()
-	addrs := make([]string, n)
-	for i := range addrs {
-		lis, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer lis.Close() // keep every port open until the end, so that they all differ
-		addrs[i] = lis.Addr().String()
+	for range n {
+		addr, err := launcher.Reserve()
+		require.NoError(b, err)
+		b.Cleanup(addr.Release)
+		addrs = append(addrs, addr.String())
 	}
 	return addrs
 }

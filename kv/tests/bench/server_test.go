@@ -4,10 +4,10 @@ package bench
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/launcher"
 )
 
 // binary is the program kv, built once for all benchmarks.
@@ -28,11 +30,10 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	binary = filepath.Join(dir, "kv")
-	build := exec.Command("go", "build", "-trimpath", "-o", binary, "./kv")
-	build.Dir = filepath.Join("..", "..", "..") // the module of the server
-	build.Stdout, build.Stderr = os.Stderr, os.Stderr
 	code := 1
-	if err := build.Run(); err == nil {
+	if err := launcher.Build(context.Background(), "../../..", binary, "./kv"); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	} else {
 		code = m.Run()
 	}
 	os.RemoveAll(dir)
@@ -47,14 +48,11 @@ type process struct {
 // startServer runs a server in a directory of its own until the benchmark ends.
 func startServer(b *testing.B, engine string) process {
 	b.Helper()
-	dir := b.TempDir()
-	cmd := exec.Command(binary, "serve", "--data-dir", filepath.Join(dir, "data"), "--engine", engine, "--log-level", "error",
-		"--addr", "127.0.0.1:0", "--scheduler-addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0")
-	line := start(b, cmd).ready(b)
-	p := process{scheduler: fields(line)["scheduler"], status: fields(line)["status"]}
-	require.NotEmpty(b, p.scheduler, "the server does not say where it listens, %q", line)
-	require.NotEmpty(b, p.status, "the server does not say where it listens, %q", line)
-	return p
+	fields, err := start(b, launcher.Program{Command: []string{binary}}, "serve", "--data-dir", filepath.Join(b.TempDir(), "data"),
+		"--engine", engine, "--log-level", "error", "--addr", "127.0.0.1:0", "--scheduler-addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0",
+	).AwaitReady(b.Context())
+	require.NoError(b, err)
+	return process{scheduler: fields["scheduler"], status: fields["status"]}
 }
 
 // used is what the server has used since its start.

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
+	"tinykv/kv/sys/launcher"
 	"tinykv/scheduler/balance"
 )
 
@@ -26,10 +26,10 @@ const (
 
 // Config says what Start starts.
 type Config struct {
-	Dir          string  // an empty directory for data and logs; needed
-	Stores       int     // at the start; more can be added
-	Standalone   bool    // one store without replicas, whose process has the scheduler; Stores is 1
-	Program      Program // kv
+	Dir          string           // an empty directory for data and logs; needed
+	Stores       int              // at the start; more can be added
+	Standalone   bool             // one store without replicas, whose process has the scheduler; Stores is 1
+	Program      launcher.Program // kv
 	TickInterval time.Duration
 	Balance      balance.Options // of the scheduler
 	Flags        []string        // of "kv serve", for all stores
@@ -38,7 +38,7 @@ type Config struct {
 // Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of one line.
 type Cluster struct {
 	cfg       Config
-	scheduler *address
+	scheduler *launcher.Address
 	failed    chan error
 
 	mu     sync.Mutex        // guards all below; one change of a store at a time
@@ -50,11 +50,11 @@ type Cluster struct {
 type store struct {
 	id           uint64
 	name         string // of its directory and its log
-	addr, status *address
-	program      Program
-	flags        []string // beside those of all stores
-	process      *Process // the last one
-	stopped      bool     // by Kill or Stop
+	addr, status *launcher.Address
+	program      launcher.Program
+	flags        []string          // beside those of all stores
+	process      *launcher.Process // the last one
+	stopped      bool              // by Kill or Stop
 	paused       bool
 	cut          bool // from all other stores
 }
@@ -102,7 +102,7 @@ func New(cfg Config) (*Cluster, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = defaultTick
 	}
-	addr, err := reserveAddress()
+	addr, err := launcher.Reserve()
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func New(cfg Config) (*Cluster, error) {
 }
 
 // SchedulerAddr returns the address of the scheduler, which clients are given.
-func (c *Cluster) SchedulerAddr() string { return c.scheduler.string }
+func (c *Cluster) SchedulerAddr() string { return c.scheduler.String() }
 
 // Err returns a channel with the error of a scheduler that has ended by itself.
 func (c *Cluster) Err() <-chan error { return c.failed }
@@ -120,9 +120,9 @@ func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &store{name: fmt.Sprint("store", len(c.stores)+1), program: c.cfg.Program, flags: flags}
-	s.addr, err = reserveAddress()
+	s.addr, err = launcher.Reserve()
 	if err == nil {
-		s.status, err = reserveAddress()
+		s.status, err = launcher.Reserve()
 	}
 	if err == nil {
 		err = c.start(ctx, s)
@@ -137,7 +137,7 @@ func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err
 
 // start starts the process of a store and waits until it serves. The caller holds c.mu.
 func (c *Cluster) start(ctx context.Context, s *store) (err error) {
-	s.process, err = StartProcess(s.program, filepath.Join(c.cfg.Dir, s.name+".log"), c.flags(s)...)
+	s.process, err = launcher.Start(s.program, filepath.Join(c.cfg.Dir, s.name+".log"), c.flags(s)...)
 	if err != nil {
 		return err
 	}
@@ -157,8 +157,7 @@ func (c *Cluster) start(ctx context.Context, s *store) (err error) {
 
 func (c *Cluster) flags(s *store) []string {
 	flags := []string{
-		"serve", "--data-dir", filepath.Join(c.cfg.Dir, s.name), "--addr", s.addr.string, "--status-addr", s.status.string,
-		"--" + ExitWithParentFlag,
+		"serve", "--data-dir", filepath.Join(c.cfg.Dir, s.name), "--addr", s.addr.String(), "--status-addr", s.status.String(),
 	}
 	if c.cfg.Standalone {
 		flags = append(flags, "--scheduler-addr", c.SchedulerAddr())
@@ -172,8 +171,8 @@ func (s *store) release() {
 	if s.process != nil {
 		s.process.Kill()
 	}
-	s.addr.release()
-	s.status.release()
+	s.addr.Release()
+	s.status.Release()
 }
 
 // Close kills all stores and stops the scheduler. Data and logs stay.
@@ -185,7 +184,7 @@ func (c *Cluster) Close() {
 	}
 	c.stores = map[uint64]*store{}
 	c.stopScheduler()
-	c.scheduler.release()
+	c.scheduler.Release()
 }
 
 // Stores returns the ids of the stores, ascending.
@@ -228,13 +227,11 @@ func (c *Cluster) Kill(id uint64) error {
 // Stop ends a store with SIGTERM. It is an error if the exit status is not 0.
 func (c *Cluster) Stop(ctx context.Context, id uint64) error {
 	return c.whileRunning(id, func(s *store) error {
-		s.process.Signal(syscall.SIGTERM)
-		status, err := s.process.Wait(ctx)
-		if err == nil && status != 0 {
-			err = fmt.Errorf("store %d ended with status %d: %s", id, status, s.process.LastLine())
+		s.stopped, s.paused = true, false
+		if err := s.process.Stop(ctx); err != nil {
+			return fmt.Errorf("store %d: %w", id, err)
 		}
-		s.stopped = true
-		return err
+		return nil
 	})
 }
 
@@ -247,7 +244,7 @@ func (c *Cluster) Restart(ctx context.Context, id uint64) error {
 }
 
 // RestartWith is Restart with another program, which the store keeps.
-func (c *Cluster) RestartWith(ctx context.Context, id uint64, p Program) error {
+func (c *Cluster) RestartWith(ctx context.Context, id uint64, p launcher.Program) error {
 	return c.withStore(id, func(s *store) error {
 		s.process.Kill()
 		s.program = p
@@ -261,7 +258,7 @@ func (c *Cluster) Pause(id uint64) error {
 		if s.paused {
 			return fmt.Errorf("store %d is paused already: resume %d lets it continue", id, id)
 		}
-		err := s.process.pause(true)
+		err := s.process.Pause()
 		s.paused = err == nil
 		return err
 	})
@@ -273,7 +270,7 @@ func (c *Cluster) Resume(id uint64) error {
 		if !s.paused {
 			return fmt.Errorf("store %d is not paused", id)
 		}
-		if err := s.process.pause(false); err != nil {
+		if err := s.process.Resume(); err != nil {
 			return err
 		}
 		s.paused = false

@@ -3,7 +3,7 @@
 //
 //	"kv play", tests ──► Cluster ──┬── scheduler, in this process
 //	                               ├── store 1 ┐
-//	                               ├── store 2 ├ processes: kv serve --faults
+//	                               ├── store 2 ├ processes (kv/sys/launcher): kv serve --faults
 //	                               └── store 3 ┘
 //
 // # Invariants

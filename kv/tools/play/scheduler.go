@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"tinykv/kv/sys/listener"
@@ -68,6 +70,18 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 		}
 	}()
 	return nil
+}
+
+// listen waits until the port is free, or until ctx ends. A child process has copies of all sockets between its fork and its exec,
+// so a listener that was just closed may still hold the port.
+func listen(ctx context.Context, limit *listener.Limit, addr string) (net.Listener, error) {
+	for {
+		lis, err := limit.Listen(addr)
+		if !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
+			return lis, err
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // Operators returns the last operators that the scheduler has started, the oldest first.

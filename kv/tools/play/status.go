@@ -53,7 +53,7 @@ func (c *Cluster) List(ctx context.Context) []Store {
 }
 
 func (s *store) state(ctx context.Context) Store {
-	state := Store{ID: s.id, Address: s.addr.string, Cut: s.cut, State: "alive"}
+	state := Store{ID: s.id, Address: s.addr.String(), Cut: s.cut, State: "alive"}
 	switch {
 	case s.stopped:
 		state.State = "killed"
@@ -83,11 +83,11 @@ func (c *Cluster) Status(ctx context.Context, id uint64) (status admin.Status, e
 func (s *store) askStatus(ctx context.Context) (admin.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
-	return admin.StoreStatus(ctx, nil, s.status.string)
+	return admin.StoreStatus(ctx, nil, s.status.String())
 }
 
 func (s *store) command(ctx context.Context, path string, about uint64) error {
-	if err := admin.Command(ctx, nil, s.status.string, path, url.Values{"store": {strconv.FormatUint(about, 10)}}); err != nil {
+	if err := admin.Command(ctx, nil, s.status.String(), path, url.Values{"store": {strconv.FormatUint(about, 10)}}); err != nil {
 		return fmt.Errorf("store %d: %w", s.id, err)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/sim"
+	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/labs/study"
@@ -58,7 +59,7 @@ func serveFlags(w *sim.Workload) (flags []string) {
 func measureCluster(ctx context.Context, server, dir string, w *sim.Workload, flags ...string) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
-	cluster, err := play.Start(ctx, play.Config{Dir: dir, Stores: 3, Program: play.Program{Command: []string{server}},
+	cluster, err := play.Start(ctx, play.Config{Dir: dir, Stores: 3, Program: launcher.Program{Command: []string{server}},
 		TickInterval: 100 * time.Millisecond, Flags: append(serveFlags(w), flags...)})
 	if err != nil {
 		return nil, err

@@ -14,8 +14,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"tinykv/kv/tests/interop/_launcher"
 )
 
 // ClusterOptions say how to start a cluster. Only Dir must be set.
@@ -45,15 +46,15 @@ type Cluster struct {
 // scheduler is a scheduler, which may be started several times.
 type scheduler struct {
 	name       string
-	addr, peer *address // for clients, and for the other schedulers
-	process    *child   // the last one
+	addr, peer *launcher.Address // for clients, and for the other schedulers
+	process    *child            // the last one
 }
 
 // store is a store, which may be started several times.
 type store struct {
 	id            uint64
 	name          string // of its data directory
-	addr, status  *address
+	addr, status  *launcher.Address
 	running, last *child        // running is nil while the store is down
 	cpu           time.Duration // of its ended processes
 	memory        int64         // in KiB, the maximum over its processes
@@ -78,13 +79,13 @@ func (c *Cluster) start() error {
 	for i := range max(1, c.options.Schedulers) {
 		s := &scheduler{name: fmt.Sprint("scheduler", i+1)}
 		c.schedulers = append(c.schedulers, s)
-		for _, a := range []**address{&s.addr, &s.peer} {
-			if *a, err = takeAddress(); err != nil {
+		for _, a := range []**launcher.Address{&s.addr, &s.peer} {
+			if *a, err = launcher.Reserve(); err != nil {
 				return err
 			}
 		}
 	}
-	c.Scheduler = c.schedulers[0].addr.at
+	c.Scheduler = c.schedulers[0].addr.String()
 	if err := c.StartSchedulers(); err != nil {
 		return err
 	}
@@ -100,8 +101,8 @@ func (c *Cluster) start() error {
 func (c *Cluster) AddStore() (id uint64, err error) {
 	s := &store{name: fmt.Sprint("store", len(c.stores)+1)}
 	c.stores = append(c.stores, s)
-	for _, a := range []**address{&s.addr, &s.status} {
-		if *a, err = takeAddress(); err != nil {
+	for _, a := range []**launcher.Address{&s.addr, &s.status} {
+		if *a, err = launcher.Reserve(); err != nil {
 			return 0, err
 		}
 	}
@@ -129,37 +130,42 @@ func (c *Cluster) awaitReplicas() error {
 func (c *Cluster) StartSchedulers() error {
 	var peers []string
 	for _, s := range c.schedulers {
-		peers = append(peers, s.name+"="+c.URL(s.peer.at))
+		peers = append(peers, s.name+"="+c.URL(s.peer.String()))
 	}
 	failures := make([]error, len(c.schedulers))
 	var wait sync.WaitGroup
 	for i, s := range c.schedulers {
-		if s.process != nil && !s.process.hasEnded() {
+		if s.process != nil && s.process.Running() {
 			continue
 		}
-		arguments := []string{"--name", s.name, "--listen-client-urls", c.URL(s.addr.at)}
+		arguments := []string{"--name", s.name, "--listen-client-urls", c.URL(s.addr.String())}
 		if c.options.Etcd != "" {
 			arguments = append(arguments, "--etcd-endpoints", c.options.Etcd)
 		} else {
-			arguments = append(arguments, "--data-dir", filepath.Join(c.options.Dir, s.name))
+			arguments = append(arguments, "--data-dir", c.dir(s.name))
 		}
 		arguments = append(arguments, c.options.TLS.Flags()...)
 		if c.options.API != "" {
 			arguments = append(arguments, "--api", c.options.API)
 		}
 		if len(peers) > 1 && c.options.Etcd == "" {
-			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.at), "--initial-cluster", strings.Join(peers, ","))
+			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.String()), "--initial-cluster", strings.Join(peers, ","))
 		}
-		wait.Go(func() { s.process, _, failures[i] = launch(c.ctx, s.name, c.programs.Scheduler, arguments...) })
+		wait.Go(func() {
+			s.process, _, failures[i] = launch(c.ctx, s.name, c.dir(s.name), c.programs.Scheduler, arguments...)
+		})
 	}
 	wait.Wait()
 	return errors.Join(failures...)
 }
 
+// dir returns the data directory of a process.
+func (c *Cluster) dir(name string) string { return filepath.Join(c.options.Dir, name) }
+
 // Schedulers returns the addresses of all schedulers.
 func (c *Cluster) Schedulers() (addresses []string) {
 	for _, s := range c.schedulers {
-		addresses = append(addresses, s.addr.at)
+		addresses = append(addresses, s.addr.String())
 	}
 	return addresses
 }
@@ -169,11 +175,11 @@ func (c *Cluster) Listeners() []string {
 	addresses := c.Schedulers()
 	for _, s := range c.schedulers {
 		if len(c.schedulers) > 1 && c.options.Etcd == "" {
-			addresses = append(addresses, s.peer.at)
+			addresses = append(addresses, s.peer.String())
 		}
 	}
 	for _, s := range c.stores {
-		addresses = append(addresses, s.addr.at, s.status.at)
+		addresses = append(addresses, s.addr.String(), s.status.String())
 	}
 	return addresses
 }
@@ -189,7 +195,7 @@ func (c *Cluster) URL(address string) string {
 // KillScheduler kills the scheduler with an address (kill -9).
 func (c *Cluster) KillScheduler(address string) {
 	for _, s := range c.schedulers {
-		if s.addr.at == address {
+		if s.addr.String() == address {
 			s.process.Kill()
 		}
 	}
@@ -204,7 +210,7 @@ func (c *Cluster) IDs() (ids []uint64) {
 }
 
 // Address is where a store listens, host:port.
-func (c *Cluster) Address(id uint64) string { return c.store(id).addr.at }
+func (c *Cluster) Address(id uint64) string { return c.store(id).addr.String() }
 
 func (c *Cluster) store(id uint64) *store {
 	return c.stores[slices.IndexFunc(c.stores, func(s *store) bool { return s.id == id })]
@@ -223,11 +229,11 @@ func (c *Cluster) StartStores(ids ...uint64) error {
 
 func (c *Cluster) startStore(s *store) error {
 	arguments := []string{
-		"serve", "--scheduler", strings.Join(c.Schedulers(), ","), "--addr", s.addr.at, "--status-addr", s.status.at,
-		"--data-dir", filepath.Join(c.options.Dir, s.name),
+		"serve", "--scheduler", strings.Join(c.Schedulers(), ","), "--addr", s.addr.String(), "--status-addr", s.status.String(),
+		"--data-dir", c.dir(s.name),
 	}
 	arguments = slices.Concat(arguments, c.options.TLS.Flags(), c.options.StoreFlags)
-	running, says, err := launch(c.ctx, s.name, c.programs.Server, arguments...)
+	running, says, err := launch(c.ctx, s.name, c.dir(s.name), c.programs.Server, arguments...)
 	if err != nil {
 		return err
 	}
@@ -255,14 +261,10 @@ func (s *store) ended() {
 }
 
 // Pause suspends a store's process (SIGSTOP) until Resume.
-func (c *Cluster) Pause(id uint64) error {
-	return c.store(id).running.command.Process.Signal(syscall.SIGSTOP)
-}
+func (c *Cluster) Pause(id uint64) error { return c.store(id).running.Pause() }
 
 // Resume continues a paused store.
-func (c *Cluster) Resume(id uint64) error {
-	return c.store(id).running.command.Process.Signal(syscall.SIGCONT)
-}
+func (c *Cluster) Resume(id uint64) error { return c.store(id).running.Resume() }
 
 // Leader waits until a store reports that it is the leader, and returns its id.
 func (c *Cluster) Leader(ctx context.Context) (uint64, error) {
@@ -299,7 +301,7 @@ func (c *Cluster) leads(ctx context.Context, s *store) bool {
 func (c *Cluster) regions(ctx context.Context, s *store) []region {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL(s.status.at)+"/status", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.URL(s.status.String())+"/status", nil)
 	if err != nil {
 		return nil
 	}
@@ -348,7 +350,7 @@ func (c *Cluster) Stop() error {
 		}
 	}
 	for _, s := range c.schedulers {
-		if !s.process.hasEnded() {
+		if s.process.Running() {
 			failures = append(failures, s.process.Stop())
 		}
 	}
@@ -361,15 +363,15 @@ func (c *Cluster) Close() {
 		if s.running != nil {
 			c.Kill(s.id)
 		}
-		s.addr.release()
-		s.status.release()
+		s.addr.Release()
+		s.status.Release()
 	}
 	for _, s := range c.schedulers {
 		if s.process != nil {
 			s.process.Kill()
 		}
-		s.addr.release()
-		s.peer.release()
+		s.addr.Release()
+		s.peer.Release()
 	}
 }
 

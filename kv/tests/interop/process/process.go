@@ -1,5 +1,5 @@
 // Package process builds our servers from source and runs them as separate processes, as users do, on free ports and in the
-// caller's directories.
+// caller's directories. It knows their flags; package launcher handles the processes.
 //
 //	programs, err := process.Build(ctx, dir)                       // once
 //	server, err := process.Start(ctx, programs, process.Options{Dir: data})
@@ -14,29 +14,27 @@
 //
 // # Invariants
 //
-//  1. Start returns when the server serves, or with an error that contains the end of the server's log.
+//  1. Start returns when the server serves, or with an error that contains the last line of its log.
 //  2. After Stop or Kill the process has ended. Its directory is left as it is.
-//  3. A process ends with its context at the latest, on Linux also with its parent process.
+//  3. A process ends with its context at the latest, and with its parent process.
 package process
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
+
+	"tinykv/kv/tests/interop/_launcher"
 )
 
 const (
-	startLimit = 30 * time.Second // a store opens in under a second, but longer on a busy machine
-	stopLimit  = 30 * time.Second // a graceful stop waits for requests and flushes
+	startLimit = 30 * time.Second // for replicas and commands, which take under a second, but longer on a busy machine
+	tailBytes  = 8 << 10          // of a log: enough to explain a failure
 	anyPort    = "127.0.0.1:0"
 )
 
@@ -54,12 +52,7 @@ func Build(ctx context.Context, dir string) (Programs, error) {
 	if err != nil {
 		return Programs{}, err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", dir+string(filepath.Separator), "tinykv/kv", "tinykv/scheduler")
-	build.Dir = root
-	if output, err := build.CombinedOutput(); err != nil {
-		return Programs{}, fmt.Errorf("build the servers in %s: %w\n%s", root, err, output)
-	}
-	return In(dir), nil
+	return In(dir), launcher.Build(ctx, root, dir+string(filepath.Separator), "./kv", "./scheduler")
 }
 
 // moduleRoot returns the directory of the module tinykv, three levels above this module's.
@@ -78,131 +71,56 @@ func moduleRoot(ctx context.Context) (string, error) {
 
 // child is a process that we started. It may have ended.
 type child struct {
-	what    string // for errors
-	command *exec.Cmd
-	log     *tail
-	exited  chan struct{} // closed when the process has ended; then err is set
-	err     error
+	*launcher.Process
+	what string // for errors
 }
 
-// launch runs a program and waits until it prints the line "ready NAME=ADDRESS ...". It returns these addresses by name. The end
-// of ctx kills the process.
-func launch(ctx context.Context, what, program string, arguments ...string) (*child, map[string]string, error) {
-	c := &child{
-		what: what, command: exec.CommandContext(ctx, program, arguments...), log: &tail{}, exited: make(chan struct{}),
+// spawn runs a program whose data is at the path dir. Its log is beside that directory. The end of ctx kills the process.
+func spawn(ctx context.Context, what, dir, program string, arguments ...string) (*child, error) {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+		return nil, err
 	}
-	endWithParent(c.command)
-	c.command.Stderr = c.log
-	stdout, err := c.command.StdoutPipe()
-	if err == nil {
-		err = c.command.Start()
-	}
+	p, err := launcher.Start(launcher.Program{Command: []string{program}}, dir+".log", arguments...)
 	if err != nil {
-		return nil, nil, fmt.Errorf("start %s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	ready := make(chan string, 1)
-	go c.watch(stdout, ready)
-	select {
-	case line := <-ready:
-		return c, fieldsOf(line), nil
-	case <-c.exited:
-		return nil, nil, fmt.Errorf("%s ended before it was ready (%v):\n%s", what, c.err, c.Log())
-	case <-time.After(startLimit):
+	context.AfterFunc(ctx, p.Kill)
+	return &child{p, what}, nil
+}
+
+// launch calls spawn, and waits until the program serves. It returns the fields of the program's "ready" line.
+func launch(ctx context.Context, what, dir, program string, arguments ...string) (*child, map[string]string, error) {
+	c, err := spawn(ctx, what, dir, program, arguments...)
+	if err != nil {
+		return nil, nil, err
+	}
+	fields, err := c.AwaitReady(ctx)
+	if err != nil {
 		c.Kill()
-		return nil, nil, fmt.Errorf("%s was not ready after %v:\n%s", what, startLimit, c.Log())
+		return nil, nil, fmt.Errorf("%s did not start: %w", what, err)
 	}
-}
-
-// watch logs the output of the process, passes its ready line to launch, and waits for its end.
-func (c *child) watch(stdout io.Reader, ready chan<- string) {
-	lines := bufio.NewScanner(stdout)
-	for lines.Scan() {
-		fmt.Fprintln(c.log, lines.Text())
-		if strings.HasPrefix(lines.Text(), "ready ") {
-			select {
-			case ready <- lines.Text():
-			default:
-			}
-		}
-	}
-	c.err = c.command.Wait()
-	close(c.exited)
-}
-
-// fieldsOf parses "ready store=HOST:PORT scheduler=HOST:PORT ...".
-func fieldsOf(line string) map[string]string {
-	fields := map[string]string{}
-	for _, field := range strings.Fields(line) {
-		name, value, _ := strings.Cut(field, "=")
-		fields[name] = value
-	}
-	return fields
+	return c, fields, nil
 }
 
 // Stop sends SIGTERM and waits until the process has ended. An exit status other than 0 is an error.
 func (c *child) Stop() error {
-	if err := c.command.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := c.Process.Stop(context.Background()); err != nil {
 		return fmt.Errorf("stop %s: %w", c.what, err)
-	}
-	select {
-	case <-c.exited:
-	case <-time.After(stopLimit):
-		c.Kill()
-		return fmt.Errorf("%s had not stopped after %v:\n%s", c.what, stopLimit, c.Log())
-	}
-	if c.err != nil {
-		return fmt.Errorf("%s stopped with %w:\n%s", c.what, c.err, c.Log())
 	}
 	return nil
 }
 
-func (c *child) hasEnded() bool {
-	select {
-	case <-c.exited:
-		return true
-	default:
-		return false
-	}
-}
-
-// Kill kills the process (kill -9) and waits until it has ended. A process that has ended already is no error.
-func (c *child) Kill() {
-	c.command.Process.Kill() // an error means that it has ended already
-	<-c.exited
-}
-
 // Usage returns the processor time and the peak memory of the process, which must have ended.
 func (c *child) Usage() (cpu time.Duration, maxMemoryKiB int64) {
-	state := c.command.ProcessState
+	state := c.State()
 	if usage, ok := state.SysUsage().(*syscall.Rusage); ok {
 		maxMemoryKiB = usage.Maxrss
 	}
 	return state.UserTime() + state.SystemTime(), maxMemoryKiB
 }
 
-// Log returns the end of the process's output.
-func (c *child) Log() string { return c.log.String() }
-
-// tail is a writer that keeps the last tailBytes.
-type tail struct {
-	mu    sync.Mutex
-	bytes []byte
-}
-
-const tailBytes = 8 << 10 // enough to explain a failed start
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.bytes = append(t.bytes, p...)
-	if extra := len(t.bytes) - tailBytes; extra > 0 {
-		t.bytes = bytes.Clone(t.bytes[extra:])
-	}
-	return len(p), nil
-}
-
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return string(t.bytes)
+// Log returns the end of the process's log.
+func (c *child) Log() string {
+	log := c.Process.Log()
+	return log[max(0, len(log)-tailBytes):]
 }

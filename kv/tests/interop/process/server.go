@@ -9,7 +9,7 @@ import (
 
 // Options say how to start a server. Only Dir must be set.
 type Options struct {
-	Dir    string        // data directory; made if it is missing
+	Dir    string        // data directory; made if it is missing. The log is the file Dir+".log"
 	Engine string        // "pebble" or "badger"; empty means the server's default
 	TLS    *Certificates // nil: plain connections
 
@@ -35,7 +35,7 @@ func Start(ctx context.Context, p Programs, o Options) (*Server, error) {
 	if o.Engine != "" {
 		arguments = append(arguments, "--engine", o.Engine)
 	}
-	c, says, err := launch(ctx, "the server", p.Server, append(arguments, o.TLS.Flags()...)...)
+	c, says, err := launch(ctx, "the server", o.Dir, p.Server, append(arguments, o.TLS.Flags()...)...)
 	if err != nil {
 		return nil, err
 	}

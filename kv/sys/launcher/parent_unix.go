@@ -1,11 +1,11 @@
 //go:build unix && !linux
 
-package play
+package launcher
 
 import (
 	"os/exec"
 	"syscall"
 )
 
-// bindToParent keeps the terminal's signals from the process. The process exits when its standard input is closed.
+// bindToParent keeps the terminal's signals from the process. ExitWithParent ends it.
 func bindToParent(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

@@ -1,4 +1,4 @@
-package play
+package launcher
 
 import (
 	"os/exec"

@@ -1,9 +1,10 @@
-// Process: the program kv in a process of its own.
+// Process: a server in a process of its own.
 
-package play
+package launcher
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,22 +15,24 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
-// readyLimit is how long a process may take until it serves. It takes a fifth of a second on an idle machine.
-const readyLimit = 30 * time.Second
+const (
+	// waitLimit bounds the start and the stop of a server. Each takes less than a second on an idle machine.
+	waitLimit = 3 * time.Minute
+	// childVariable is set in the environment of a server.
+	childVariable = "TINYKV_EXIT_WITH_PARENT"
+)
 
-// ExitWithParentFlag is the flag of "kv serve" that ends the process when its standard input ends.
-const ExitWithParentFlag = "exit-with-parent"
-
-// Program is how to start kv. The zero value is this program.
+// Program is how to start a server. The zero value is this program.
 type Program struct {
-	Command []string // the program, and arguments that come before those of kv; nil means this program
+	Command []string // the program, and arguments that come before those of Start; nil means this program
 	Env     []string // in addition to the environment of this process
 }
 
-// Process is a kv that runs, or has run.
+// Process is a server that runs, or has run. Its methods may be called from any goroutine.
 type Process struct {
 	cmd    *exec.Cmd
 	log    string      // path of the file with its standard error
@@ -38,9 +41,9 @@ type Process struct {
 	exited chan struct{}
 }
 
-// launcher runs functions in a thread that lives as long as this process. On Linux the kernel kills a child when the thread
+// parentThread runs functions in a thread that lives as long as this process. On Linux the kernel kills a child when the thread
 // that has started it ends (see parent_linux.go).
-var launcher = sync.OnceValue(func() chan<- func() {
+var parentThread = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
 		runtime.LockOSThread()
@@ -51,8 +54,8 @@ var launcher = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// StartProcess starts kv with arguments. Its log is appended to a file.
-func StartProcess(p Program, log string, args ...string) (*Process, error) {
+// Start starts a program with arguments, and doesn't wait until it serves. Its log is appended to a file.
+func Start(p Program, log string, args ...string) (*Process, error) {
 	if len(p.Command) == 0 {
 		path, err := os.Executable()
 		if err != nil {
@@ -64,7 +67,7 @@ func StartProcess(p Program, log string, args ...string) (*Process, error) {
 		cmd: exec.Command(p.Command[0], slices.Concat(p.Command[1:], args)...), log: log,
 		ready: make(chan string, 1), exited: make(chan struct{}),
 	}
-	child.cmd.Env = append(os.Environ(), p.Env...)
+	child.cmd.Env = slices.Concat(os.Environ(), []string{childVariable + "=1"}, p.Env)
 	bindToParent(child.cmd)
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -80,12 +83,23 @@ func StartProcess(p Program, log string, args ...string) (*Process, error) {
 		return nil, err
 	}
 	started := make(chan error)
-	launcher() <- func() { started <- child.cmd.Start() }
+	parentThread() <- func() { started <- child.cmd.Start() }
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("cannot start a process: %w", err)
 	}
 	go child.wait(out)
 	return child, nil
+}
+
+// ExitWithParent makes this process exit when its parent ends, if Start has started it. It returns at once. A server that calls it must
+// not read its standard input.
+func ExitWithParent() {
+	if os.Getenv(childVariable) != "" {
+		go func() {
+			_, _ = io.Copy(io.Discard, os.Stdin)
+			os.Exit(1)
+		}()
+	}
 }
 
 // wait scans the output for the "ready" line, and then waits for the process to exit.
@@ -105,7 +119,7 @@ func (p *Process) wait(out io.Reader) {
 // AwaitReady waits until the process serves, and returns the name=value fields of its "ready" line. If the process has exited,
 // the error is its LastLine.
 func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, readyLimit, fmt.Errorf("the process does not serve after %v", readyLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, fmt.Errorf("the process does not serve after %v", waitLimit))
 	defer cancel()
 	select {
 	case line := <-p.ready:
@@ -116,7 +130,7 @@ func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
 		}
 		return fields, nil
 	case <-p.exited:
-		return nil, errors.New(p.LastLine())
+		return nil, errors.New(cmp.Or(p.LastLine(), p.cmd.ProcessState.String()))
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
@@ -141,6 +155,20 @@ func (p *Process) Kill() {
 	<-p.exited
 }
 
+// Stop sends SIGTERM and waits for the end of the process. It is an error if the exit status is not 0, or if the process had to be
+// killed because it did not end in time.
+func (p *Process) Stop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, fmt.Errorf("the process has not stopped after %v", waitLimit))
+	defer cancel()
+	defer p.Kill()
+	p.Signal(syscall.SIGTERM)
+	status, err := p.Wait(ctx)
+	if err == nil && status != 0 {
+		err = fmt.Errorf("%v: %s", p.cmd.ProcessState, p.LastLine())
+	}
+	return err
+}
+
 // Signal sends a signal to the process. Nothing happens if it has ended.
 func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 
@@ -154,7 +182,13 @@ func (p *Process) Wait(ctx context.Context) (status int, err error) {
 	}
 }
 
-// Log returns all that the process has written to its standard error.
+// State waits for the end of the process, and returns how it ended and what it used.
+func (p *Process) State() *os.ProcessState {
+	<-p.exited
+	return p.cmd.ProcessState
+}
+
+// Log returns the content of the log: the standard error of this process, and of earlier ones with the same file.
 func (p *Process) Log() string {
 	data, _ := os.ReadFile(p.log) // the file exists since the start
 	return string(data)

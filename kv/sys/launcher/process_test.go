@@ -1,0 +1,86 @@
+// The server is this test binary. It behaves as an environment variable says.
+
+//go:build unix
+
+package launcher
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const behaviour = "LAUNCHER_TEST_BEHAVIOUR"
+
+func TestMain(m *testing.M) {
+	switch what := os.Getenv(behaviour); what {
+	case "":
+		os.Exit(m.Run())
+	case "panic":
+		panic("no disk")
+	default: // serve until SIGTERM, and exit with this status
+		ExitWithParent()
+		stop := make(chan os.Signal, 1)
+		signal.Notify(stop, syscall.SIGTERM)
+		fmt.Println("starting\nready addr=here id=7")
+		<-stop
+		fmt.Fprintln(os.Stderr, "stopping")
+		status, _ := strconv.Atoi(what)
+		os.Exit(status)
+	}
+}
+
+func start(t *testing.T, what string) *Process {
+	t.Helper()
+	p, err := Start(Program{Env: []string{behaviour + "=" + what}}, filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	t.Cleanup(p.Kill)
+	return p
+}
+
+func serving(t *testing.T, status string) *Process {
+	t.Helper()
+	p := start(t, status)
+	fields, err := p.AwaitReady(t.Context())
+	require.NoError(t, err)
+	require.Subset(t, fields, map[string]string{"addr": "here", "id": "7"})
+	return p
+}
+
+func TestStopReportsAnExitStatusOtherThanZero(t *testing.T) {
+	assert.NoError(t, serving(t, "0").Stop(t.Context()))
+	assert.EqualError(t, serving(t, "3").Stop(t.Context()), "exit status 3: stopping")
+}
+
+func TestFailedStartNamesThePanic(t *testing.T) {
+	_, err := start(t, "panic").AwaitReady(t.Context())
+	assert.EqualError(t, err, "panic: no disk")
+}
+
+func TestServerExitsWhenItsInputEnds(t *testing.T) {
+	p := serving(t, "0")
+	require.NoError(t, p.input.Close()) // as the end of this process does
+	assert.Equal(t, 1, p.State().ExitCode())
+}
+
+func TestAddressIsTakenWhileItIsReservedOrInUse(t *testing.T) {
+	a, err := Reserve()
+	require.NoError(t, err)
+	_, err = ReserveAt(a.String())
+	assert.ErrorIs(t, err, syscall.EADDRINUSE)
+
+	lis, err := net.Listen("tcp", a.String())
+	require.NoError(t, err)
+	defer lis.Close()
+	a.Release()
+	_, err = ReserveAt(a.String())
+	assert.ErrorIs(t, err, syscall.EADDRINUSE)
+}
