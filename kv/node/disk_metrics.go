@@ -20,6 +20,7 @@ var (
 	engineEventsDesc      = engineDesc("event_total", "Finished background work: flush, compaction.", "type")
 	compactionFlowDesc    = engineDesc("compaction_flow_bytes", "What compactions have done: bytes_read, bytes_written.", "type")
 	pendingCompactionDesc = engineDesc("pending_compaction_bytes", "Estimate of what compactions have yet to write.")
+	syncsDesc             = prometheus.NewDesc("tinykv_engine_syncs_total", "Syncs of the files of an engine.", []string{"db"}, nil)
 	stallDesc             = engineDesc("stall_micro_seconds", "How long writes have waited for flushes and compactions.")
 )
 
@@ -72,6 +73,7 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 		counter(compactionFlowDesc, s.CompactionReadBytes, db, "bytes_read")
 		counter(compactionFlowDesc, s.CompactionWrittenBytes, db, "bytes_written")
 		gauge(pendingCompactionDesc, s.PendingCompactionBytes, db)
+		counter(syncsDesc, s.Syncs, db)
 		counter(stallDesc, uint64(s.Stalled.Microseconds()), db)
 	}
 	gauge(storeSizeDesc, used, "used")

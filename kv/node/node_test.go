@@ -148,7 +148,7 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 	for _, want := range []string{
 		`tinykv_requests_total{method="RawPut",outcome="ok"} 3`,
 		`tinykv_requests_total{method="RawGet",outcome="ok"} 1`,
-		"tinykv_engine_syncs_total 3",
+		"tinykv_engine_write_duration_seconds_count 3",
 		`tikv_grpc_msg_duration_seconds_count{type="raw_put"} 3`,
 		"tinykv_refused_connections_total 0",
 	} {

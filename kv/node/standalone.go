@@ -57,11 +57,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	metrics := newWriteMetrics()
 	n.registry.MustRegister(metrics.collectors()...)
 	n.registry.MustRegister(diskMetrics{dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": db}})
-	s := standalone.New(db, standalone.Options{
-		ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote,
-		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
-	})
-	n.onClose(func(context.Context) error { s.Close(); return nil })
+	s := standalone.New(db, standalone.Options{ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote})
 	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1}
 	return &standaloneStore{Storage: s, data: db, view: view}, nil
 }
@@ -117,21 +113,14 @@ func (*standaloneStore) stop() error { return nil }
 
 // writeMetrics counts the writes of a standalone store.
 type writeMetrics struct {
-	syncs, bytes       prometheus.Counter
-	requests, duration prometheus.Histogram
+	bytes    prometheus.Counter
+	duration prometheus.Histogram
 }
 
 func newWriteMetrics() *writeMetrics {
 	return &writeMetrics{
-		syncs: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tinykv_engine_syncs_total", Help: "Writes to the engine, each with one sync of the disk.",
-		}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tinykv_engine_written_bytes_total", Help: "Bytes in the batches that were written to the engine.",
-		}),
-		requests: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "tinykv_engine_write_requests", Help: "Requests that share a write to the engine and its sync.",
-			Buckets: prometheus.ExponentialBuckets(1, 2, 12), // 1 to 2048
 		}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "tinykv_engine_write_duration_seconds", Help: "Duration of a write to the engine with its sync.",
@@ -141,12 +130,10 @@ func newWriteMetrics() *writeMetrics {
 }
 
 func (m *writeMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.syncs, m.bytes, m.requests, m.duration}
+	return []prometheus.Collector{m.bytes, m.duration}
 }
 
-func (m *writeMetrics) wrote(requests, bytes int, took time.Duration) {
-	m.syncs.Inc()
+func (m *writeMetrics) wrote(bytes int, took time.Duration) {
 	m.bytes.Add(float64(bytes))
-	m.requests.Observe(float64(requests))
 	m.duration.Observe(took.Seconds())
 }

@@ -22,6 +22,7 @@ import (
 
 // Engine implements engine.Engine on a pebble store.
 type Engine struct {
+	disk *disk
 	dir  string
 	lock *pebble.Lock
 	db   *pebble.DB
@@ -49,7 +50,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
-	e := &Engine{dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
+	e := &Engine{disk: opts.FS.(*disk), dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
 	if err = checkManifest(opts.FS, dir); err == nil {
 		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock, &e.stalls))
 	}

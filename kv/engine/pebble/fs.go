@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,6 +28,7 @@ type disk struct {
 	vfs.FS
 	log   *slog.Logger
 	fatal func(error)
+	syncs atomic.Uint64
 }
 
 // FileSystem returns the file system that an engine in dir would use. It serves other files of a store, which need the same handling
@@ -125,9 +127,15 @@ func (f *file) Preallocate(at, length int64) error {
 	return f.disk.check(f.name, f.File.Preallocate(at, length))
 }
 
-func (f *file) Sync() error { return f.disk.check(f.name, f.File.Sync()) }
+func (f *file) Sync() error {
+	f.disk.syncs.Add(1)
+	return f.disk.check(f.name, f.File.Sync())
+}
 
-func (f *file) SyncData() error { return f.disk.check(f.name, f.File.SyncData()) }
+func (f *file) SyncData() error {
+	f.disk.syncs.Add(1)
+	return f.disk.check(f.name, f.File.SyncData())
+}
 
 func (f *file) SyncTo(length int64) (fullSync bool, err error) {
 	fullSync, err = f.File.SyncTo(length)

@@ -55,7 +55,7 @@ func (o Options) withDefaults(dir string) Options {
 	if o.Fatal == nil {
 		o.Fatal = func(err error) { faults.Stop(o.Logger, dir, err, o.Advice) }
 	}
-	o.FS = &disk{o.FS, o.Logger, o.Fatal}
+	o.FS = &disk{FS: o.FS, log: o.Logger, fatal: o.Fatal}
 	return o
 }
 

@@ -11,6 +11,7 @@ import (
 type Stats struct {
 	DiskBytes uint64  // of all files
 	Tables    []int64 // by level
+	Syncs     uint64  // of all files
 
 	Flushes, Compactions                        int64
 	CompactionReadBytes, CompactionWrittenBytes uint64
@@ -27,7 +28,7 @@ func (e *Engine) Stats() (Stats, error) {
 	defer e.gate.Leave()
 	m := e.db.Metrics()
 	s := Stats{
-		DiskBytes: m.DiskSpaceUsage(), Flushes: m.Flush.Count, Compactions: m.Compact.Count,
+		DiskBytes: m.DiskSpaceUsage(), Syncs: e.disk.syncs.Load(), Flushes: m.Flush.Count, Compactions: m.Compact.Count,
 		PendingCompactionBytes: m.Compact.EstimatedDebt, Stalled: e.stalls.total(),
 	}
 	for _, level := range m.Levels {

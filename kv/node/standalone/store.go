@@ -4,7 +4,9 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"tinykv/kv/engine"
@@ -19,30 +21,23 @@ type Options struct {
 	Peer      region.Peer // the only peer of the region
 	Region    region.Region
 
-	Wrote  func(batches, bytes int, took time.Duration) // is called after each write to the engine; nil: none
-	Failed func(err error)                              // is called once, when the engine has failed; nil: none
+	Wrote func(bytes int, took time.Duration) // is called after each write to the engine; nil: none
 }
 
 // Storage serves one region from one engine. Its methods may be called from any goroutine.
 type Storage struct {
-	opts   Options
-	engine engine.Engine
-	queue  *queue
+	opts    Options
+	engine  engine.Engine
+	writing atomic.Int64 // writes that wait for their sync
 }
 
-// New returns a storage over an engine. The caller closes the engine after the storage.
+// New returns a storage over an engine, which the caller closes.
 func New(e engine.Engine, opts Options) *Storage {
 	if opts.Wrote == nil {
-		opts.Wrote = func(int, int, time.Duration) {}
+		opts.Wrote = func(int, time.Duration) {}
 	}
-	if opts.Failed == nil {
-		opts.Failed = func(error) {}
-	}
-	return &Storage{opts: opts, engine: e, queue: newQueue(e, opts)}
+	return &Storage{opts: opts, engine: e}
 }
-
-// Close writes all queued batches. Later writes get region.BusyError.
-func (s *Storage) Close() { s.queue.close() }
 
 // Snapshot returns a snapshot that contains every write acknowledged before the call. The caller must Close it. Errors:
 // ClusterError, those of package region, ctx.Err(), engine.ErrClosed.
@@ -53,7 +48,15 @@ func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Sna
 	if err := s.check(rc); err != nil {
 		return nil, err
 	}
-	return s.engine.Snapshot()
+	snap, err := s.engine.Snapshot()
+	if err != nil || s.writing.Load() == 0 {
+		return snap, err
+	}
+	// Pebble shows a write before its sync has ended.
+	if err := s.engine.Write(&engine.Batch{}, engine.Synced); err != nil {
+		return nil, errors.Join(err, snap.Close())
+	}
+	return snap, nil
 }
 
 // Write writes a batch atomically and durably. The caller must not change the batch until Write returns. After ClusterError, an
@@ -68,10 +71,17 @@ func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.
 	if err := batch.Check(); err != nil {
 		return err
 	}
-	if batch.Len() == 0 {
+	if batch.Len() == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return s.queue.write(ctx, batch)
+	s.writing.Add(1)
+	defer s.writing.Add(-1)
+	start := time.Now()
+	if err := s.engine.Write(batch, engine.Synced); err != nil {
+		return err
+	}
+	s.opts.Wrote(batch.Size(), time.Since(start))
+	return nil
 }
 
 // ClusterError is the error of a request for another cluster: the client has a wrong address.

@@ -29,11 +29,14 @@ func newStore(t *testing.T) *Storage {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
 	s := New(e, Options{ClusterID: 7, Peer: me, Region: held})
-	t.Cleanup(func() {
-		s.Close()
-		assert.NoError(t, e.Close())
-	})
+	t.Cleanup(func() { assert.NoError(t, e.Close()) })
 	return s
+}
+
+func batchOf(key string, size int) *engine.Batch {
+	b := &engine.Batch{}
+	b.Put(engine.Default, []byte(key), make([]byte, size))
+	return b
 }
 
 // requestContext returns the context of a valid request, modified by change.
@@ -114,7 +117,7 @@ func TestEndedContextEndsARequest(t *testing.T) {
 	cancel()
 	_, err := s.Snapshot(ctx, s.Contexts()[0])
 	assert.ErrorIs(t, err, context.Canceled)
-	assert.ErrorIs(t, s.Write(ctx, s.Contexts()[0], &engine.Batch{}), context.Canceled)
+	assert.ErrorIs(t, s.Write(ctx, s.Contexts()[0], batchOf("c", 1)), context.Canceled)
 }
 
 func TestTooLargeBatchesAreRefused(t *testing.T) {

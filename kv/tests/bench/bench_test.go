@@ -70,6 +70,8 @@ func everyCount(b *testing.B, s store, do func(s store, c, n int) error) {
 			b.ReportMetric(micros(ownCPU()-own)/n, "client-cpu-µs")
 			if after != (used{}) {
 				b.ReportMetric(micros(after.cpu-before.cpu)/n, "server-cpu-µs")
+			}
+			if after.syncs > 0 {
 				b.ReportMetric((after.syncs-before.syncs)/n, "syncs")
 			}
 		})

@@ -36,7 +36,7 @@
 //	servers-cpu-µs  processor time of all servers of a system per operation, including the scheduler
 //	server-cpu-µs   processor time of the server per operation
 //	client-cpu-µs   processor time of this process per operation: the load generator, the client, and for Engine the engine
-//	syncs           writes to the engine with a sync, per operation: below 1 means that several puts shared one
+//	syncs           pebble's syncs per operation: below 1 means that several puts shared one
 //
 // Times differ from machine to machine, and clients and server share its processors here. Compare columns of one run, not runs
 // of different days. etcd is measured in the same run. This is a separate module, so that users of TinyKV don't download etcd.

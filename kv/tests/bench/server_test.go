@@ -76,8 +76,7 @@ func (p process) used(b *testing.B) used {
 		}
 	}
 	seconds, found := values["process_cpu_seconds_total"]
-	syncs, also := values["tinykv_engine_syncs_total"]
+	syncs := values[`tinykv_engine_syncs_total{db="kv"}`] // badger doesn't count them
 	require.True(b, found)
-	require.True(b, also)
 	return used{cpu: time.Duration(seconds * float64(time.Second)), syncs: syncs}
 }
