@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay flaky mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race sim balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -90,9 +90,6 @@ failover: ## kill -9 the leader of three schedulers under load | KILLS=50
 
 chaos: ## kill, stop and cut off real stores; check what clients saw | ROUNDS=200
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
-
-flaky: labs ## find tests that sometimes fail on a busy machine | RUNS=20 JOBS=4 PKG=./...
-	@$(LABS) flaky $(PKG) $(if $(RUNS),--runs $(RUNS)) $(if $(JOBS),--jobs $(JOBS))
 
 ## Checks of the course
 
