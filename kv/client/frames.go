@@ -12,7 +12,6 @@ import (
 	"context"
 	"runtime"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -27,8 +26,6 @@ const (
 	// maxFrameBytes is the size at which a frame gets no more requests. A frame above a store's limit for a message would break the
 	// stream, with all requests on it.
 	maxFrameBytes = 1 << 20
-	// limitSharing is the time in which all new requests get the same timer.
-	limitSharing = 50 * time.Millisecond
 )
 
 // frames is the stream on one connection. It is opened by the first request, and again after it has failed.
@@ -43,9 +40,6 @@ type frames struct {
 	nextID   uint64
 	inFlight map[uint64]*pending // requests without a response, by id
 	stream   *frameStream        // nil: not open
-
-	limit      context.Context // see attemptLimit
-	limitBegun time.Time
 }
 
 type frameStream struct {
@@ -74,25 +68,10 @@ func newFrames(kv tikvpb.TikvClient) *frames {
 	return f
 }
 
-// send queues a request and waits for its response.
+// send queues a request and waits for its response, until ctx ends.
 func (f *frames) send(ctx context.Context, req request) (response, error) {
-	ctx, cancel := withDeadline(ctx)
-	defer cancel()
-	limit := f.ctx
-	if req.waited > attemptTimeout {
-		ctx, cancel = context.WithTimeout(ctx, req.timeout(ctx))
-		defer cancel()
-	} else if !req.slow {
-		limit = f.attemptLimit()
-	}
 	p := &pending{ctx: ctx, req: req, result: make(chan result, 1)}
-	queue := f.queue // nil once the request is queued
-	select {         // the queue usually has room, and this is cheaper than the select below
-	case queue <- p:
-		queue = nil
-	default:
-	}
-	for {
+	for queue := f.queue; ; {
 		select {
 		case queue <- p:
 			queue = nil
@@ -100,26 +79,10 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 			return a.res, a.err
 		case <-ctx.Done():
 			return nil, f.cancelRequest(p, status.FromContextError(ctx.Err()).Err())
-		case <-limit.Done():
-			if f.ctx.Err() != nil {
-				return nil, f.cancelRequest(p, ErrClosed)
-			}
-			return nil, f.cancelRequest(p, status.FromContextError(context.DeadlineExceeded).Err())
+		case <-f.ctx.Done():
+			return nil, f.cancelRequest(p, ErrClosed)
 		}
 	}
-}
-
-// attemptLimit returns a context that ends after attemptTimeout, or up to limitSharing earlier, and when the connection is
-// closed. That is cheaper than a timer for each request.
-func (f *frames) attemptLimit() context.Context {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.limitBegun) >= limitSharing {
-		ctx, cancel := context.WithCancel(f.ctx)
-		time.AfterFunc(attemptTimeout, cancel)
-		f.limit, f.limitBegun = ctx, time.Now()
-	}
-	return f.limit
 }
 
 // cancelRequest gives a request up, and returns the error for its caller.

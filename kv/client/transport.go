@@ -71,11 +71,11 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	}
 	turn := s.next.Add(1) / maxFrameRequests // consecutive requests use the same connection, so that they can share a packet
 	conn := s.conns[turn%uint64(len(s.conns))]
+	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
+	defer cancel()
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)
 	}
-	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
-	defer cancel()
 	var to peer.Peer // gRPC sets it when it has a connection for the request
 	res, err := req.unary(ctx, conn.kv, grpc.Peer(&to))
 	if err != nil && to.Addr == nil {

@@ -183,6 +183,7 @@ func (b *batchSession) run(p pendingRequest) {
 }
 
 // sharedLimit is one timer for consecutive requests of a frame that have the same execution limit. Usually that is the whole frame.
+// In a profile of puts, a timer and a growing stack (see assign) for each request were a tenth of the leader's work.
 type sharedLimit struct {
 	millis uint64
 	ctx    context.Context
