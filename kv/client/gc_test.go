@@ -54,3 +54,11 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		assert.Equal(t, now, safePoint)
 	})
 }
+
+func TestSafePointIsNeverInTheFuture(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(1)+1<<40)
+		require.NoError(t, err)
+		assert.Less(t, safePoint, cluster.timestamp(1))
+	})
+}

@@ -24,8 +24,8 @@ const (
 	// writes must not be sent again after a lost response: the first copy may still take effect, and the second one could
 	// overwrite what other clients wrote in between.
 	writes
-	// repeatable writes may be sent twice, like the commands of transactions. The error is ErrUndetermined if a copy may still take
-	// effect.
+	// repeatable writes may be sent twice, like the commands of transactions. After an error, an earlier copy may have taken
+	// effect, or may still do so.
 	repeatable
 )
 
@@ -135,21 +135,14 @@ type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 // call retries until the region has answered or ctx has ended.
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
-) (_ response, _ regionLocation, err error) {
+) (response, regionLocation, error) {
 	b, begun := c.newBackoff(), time.Now()
 	var last error
-	unanswered := false // a copy of a repeatable write may still take effect
-	defer func() {
-		if err != nil && unanswered {
-			err = fmt.Errorf("%w: %w", ErrUndetermined, err)
-		}
-	}()
 	for {
 		at, o := c.locateAndSend(ctx, begun, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
-		unanswered = unanswered || o.undetermined && effect == repeatable
 		if o.err != ctx.Err() && (last == nil || !errors.Is(o.err, ctx.Err())) { // an earlier error explains more than a timeout
 			last = o.err
 		}

@@ -148,7 +148,7 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 		return engine.ErrTooLarge
 	}
 	for op := range batch.Ops() {
-		if key, _ := mvcc.KeyOf(op.CF, op.Key); !r.Range.Contains(key) {
+		if key, _ := mvcc.KeyOf(op.CF, op.Key); !r.Range.Contains(key) && !op.RaisesSafePoint() {
 			return &region.KeyNotInRegionError{Key: key, RegionID: r.ID, Range: r.Range}
 		}
 	}
@@ -185,6 +185,9 @@ type link struct {
 	// arrives reports whether a request reaches its store before the client dies. nil: all requests do.
 	arrives func(req any) bool
 
+	// answer may change a response, or lose it by returning an error. nil: it does neither.
+	answer func(reply any) error
+
 	at    int64 // the number of the request before which event happens
 	event func()
 }
@@ -211,6 +214,9 @@ func (l *link) intercept(
 	time.Sleep(latency / 2)
 	if n == l.last {
 		return errDead // the store has executed the request
+	}
+	if err == nil && l.answer != nil {
+		return l.answer(reply)
 	}
 	return err
 }

@@ -224,3 +224,45 @@ func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
 		assert.ErrorIs(t, txn.Commit(t.Context()), client.ErrUndetermined)
 	})
 }
+
+func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		commits := 0
+		writer := cluster.connect(&link{answer: func(reply any) error {
+			commit, ok := reply.(*kvrpcpb.CommitResponse)
+			if !ok || commit.GetRegionError() != nil {
+				return nil
+			}
+			if commits++; commits == 1 {
+				return errDead // the primary is committed
+			}
+			commit.Error = &kvrpcpb.KeyError{Abort: "engine: corrupt data"}
+			return nil
+		}})
+		txn := begin(t, writer)
+		txn.Mode = client.TwoPhase
+		setAll(t, txn, "new")
+		assert.ErrorIs(t, txn.Commit(t.Context()), client.ErrUndetermined)
+		require.NoError(t, writer.Close()) // it waits for the background work of the transaction
+		assert.Equal(t, "new", readAll(t, begin(t, cluster.connect(&link{}))))
+	})
+}
+
+// The store of x allows an async commit, 5 seconds from now. The store of the primary demands two phases.
+func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		for key, ahead := range map[string]time.Duration{"a": time.Hour, "x": 5 * time.Second} {
+			store := map[string]uint64{"a": 1, "x": 2}[key]
+			cluster.transfer(key, store)
+			future := cluster.connect(&link{arrives: func(req any) bool {
+				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << 18
+				return true
+			}})
+			get(t, begin(t, future), key)
+		}
+		put(t, c, "a", "new", "x", "new")
+		reader := begin(t, c)
+		assert.Equal(t, []string{"new", "new"}, []string{get(t, reader, "a"), get(t, reader, "x")})
+	})
+}

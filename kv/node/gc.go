@@ -6,6 +6,8 @@ package node
 import (
 	"context"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	kvclient "tinykv/kv/client"
@@ -22,8 +24,7 @@ const (
 	gcLimit = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
 	safePointInterval = 2 * time.Second
-	// safePointDelay is how long a store waits before it deletes versions below a new safe point. By then all stores refuse to read
-	// them. Otherwise a region could move to a store that still serves reads of the deleted versions.
+	// safePointDelay is the time between two checks for a safe point to which the store has not collected yet.
 	safePointDelay = 5 * safePointInterval
 )
 
@@ -54,32 +55,38 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	return err
 }
 
-// updateSafePoint passes the scheduler's safe point to the service, until ctx ends.
-func (n *Node) updateSafePoint(ctx context.Context, service *server.Server) {
+// updateSafePoint passes the scheduler's safe point to the service and to latest, until ctx ends.
+func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, latest *atomic.Uint64) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, safePointInterval) {
 		at, err := n.membership.scheduler.SafePoint(ctx)
 		warnings.warn(ctx, "cannot get the safe point of garbage collection, will try again", err)
 		if err == nil {
 			service.SetSafePoint(at)
+			latest.Store(at)
 		}
 	}
 }
 
-// collectGarbage deletes old versions in the regions that this store leads, until ctx ends.
+// collectGarbage deletes old versions in the regions that this store leads, until ctx ends. The other replicas need not know the
+// safe point: the deletions carry it.
 func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regions func() []*kvrpcpb.Context) {
+	var latest atomic.Uint64
+	var updates sync.WaitGroup
+	defer updates.Wait()
+	updates.Go(func() { n.updateSafePoint(ctx, service, &latest) }) // it goes on during a long collection
 	warnings := &repeatedWarning{log: n.cfg.Logger}
-	var known, collected uint64 // safe points; known has had time to reach all stores
-	for every(ctx, safePointDelay) {
-		if known > collected {
-			for _, rc := range regions() {
-				_, err := service.KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: known})
-				warnings.warn(ctx, "cannot delete the old versions of a region, will try again at the next safe point", err,
-					"region", rc.GetRegionId())
-			}
-			collected = known
+	for collected := uint64(0); every(ctx, safePointDelay); {
+		safePoint := latest.Load()
+		if safePoint <= collected {
+			continue
 		}
-		known = service.SafePoint()
+		for _, rc := range regions() {
+			_, err := service.KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint})
+			warnings.warn(ctx, "cannot delete the old versions of a region, will try again at the next safe point", err,
+				"region", rc.GetRegionId())
+		}
+		collected = safePoint
 	}
 }
 

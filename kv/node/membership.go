@@ -51,7 +51,6 @@ type membership struct {
 	log       *slog.Logger
 
 	api        client.API // of the cluster
-	safePoint  uint64     // when the store started
 	registered bool       // the scheduler may know the store
 
 	mu        sync.Mutex // guards addresses
@@ -85,9 +84,6 @@ func (m *membership) join(ctx context.Context) (created bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, registrationLimit)
 	defer cancel()
 	if m.api, err = m.scheduler.API(ctx); err != nil {
-		return false, err
-	}
-	if m.safePoint, err = m.scheduler.SafePoint(ctx); err != nil {
 		return false, err
 	}
 	if !m.dir.Identity().Joined() {

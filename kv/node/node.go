@@ -293,7 +293,6 @@ func (n *Node) serve(s storage, p ports) {
 		options.Connect = others.connect
 	}
 	service := server.New(s, options)
-	service.SetSafePoint(n.membership.safePoint)
 	g := grpc.NewServer(slices.Concat(service.GRPCOptions(), []grpc.ServerOption{
 		grpc.WaitForHandlers(true), grpc.ConnectionTimeout(listener.HandshakeTimeout),
 	})...)
@@ -327,7 +326,6 @@ func (n *Node) serve(s storage, p ports) {
 		return err
 	})
 	n.serveStatus(p.status, page)
-	n.goUntilClosed(func(ctx context.Context) { n.updateSafePoint(ctx, service) })
 	if n.membership.api == client.TxnAPI {
 		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
 	}

@@ -95,8 +95,11 @@ func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return value, err
 }
 
-// Iterator implements engine.Snapshot. It returns only keys of the region.
+// Iterator implements engine.Snapshot. It returns only keys of the region, and the store's own records: see engine.SafePoint.
 func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
+	if cf == engine.Meta {
+		return s.Snapshot.Iterator(cf, opts)
+	}
 	within := s.region.Range.Intersect(region.Range{Start: opts.Lower, End: opts.Upper})
 	it, err := s.Snapshot.Iterator(cf, engine.IterOptions{Lower: within.Start, Upper: within.End})
 	if err != nil || s.meter == nil {

@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/clock"
 	"tinykv/raft"
 )
 
@@ -88,7 +89,7 @@ func (o Options) withDefaults() Options {
 		o.Seed = rand.Uint64()
 	}
 	if o.Clock == nil {
-		o.Clock = readClock
+		o.Clock = clock.Now
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -139,6 +139,9 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 			{func(rc *kvrpcpb.Context) { rc.Peer.Id = 99 }, &region.PeerNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{}},
+			// The loop doesn't compare the epoch 0/0. Such a request would not notice a merge, and commit fast below the source's reads.
+			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 }, &region.MissingEpochError{}},
+			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 0 }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionId++ }, &region.NotFoundError{}},
 			{func(rc *kvrpcpb.Context) { rc.ApiVersion = kvrpcpb.APIVersion_V2 }, &region.APIVersionError{}},
 		} {
@@ -253,6 +256,39 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		files, err := behind.snapshots.List()
 		require.NoError(c, err)
 		assert.Empty(c, files)
+	})
+}
+
+func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
+	smallLog := func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 20, 40 }
+	runCluster(t, smallLog, func(c *cluster) {
+		leader := c.leader(1, 2, 3)
+		behind := c.nodes[c.others(leader.id)[0]]
+		behind.crash()
+		for i := range uint64(100) { // only the first one raises it
+			batch := put("k", "v")
+			batch.RaiseSafePoint(1000 - i)
+			require.NoError(c, leader.store.Write(c.Context(), leader.rc(), batch))
+		}
+		time.Sleep(stepLimit) // compaction waits for a sync of the data
+		behind.start()
+		c.assertEqualReplicas()
+		require.NotZero(c, behind.view().Installs)
+		for _, n := range c.nodes {
+			n.crash()
+			n.start()
+		}
+		c.leader(1, 2, 3)
+		c.assertEqualReplicas()
+		for _, n := range c.nodes {
+			rc := n.rc()
+			rc.ReplicaRead = true
+			snap, err := n.store.Snapshot(c.Context(), rc)
+			require.NoError(c, err)
+			safePoint, err := engine.SafePoint(snap)
+			assert.NoError(c, errors.Join(err, snap.Close()))
+			assert.Equal(c, uint64(1000), safePoint, "store %d", n.id)
+		}
 	})
 }
 

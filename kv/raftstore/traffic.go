@@ -94,7 +94,9 @@ func (m *meter) wrote(b *engine.Batch) {
 	m.writtenKeys.Add(uint64(b.Len()))
 	if r := m.sample.Load(); r != nil {
 		for op := range b.Ops() {
-			r.offer(op.CF, op.Key)
+			if !op.RaisesSafePoint() {
+				r.offer(op.CF, op.Key)
+			}
 		}
 	}
 }

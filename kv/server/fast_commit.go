@@ -9,16 +9,13 @@
 // If the reader's step 1 comes before the prewrite's step 2, the commit is above 30. Otherwise the reader waits at its step 2
 // until the prewrite is in its snapshot.
 //
-// Earlier leaders of the region have served reads, too. All of these had timestamps that the scheduler allocated before this
-// peer was elected, so one new timestamp covers them.
+// txn.Timestamps keeps maxReadTS and chooses the commit timestamp. This file has the waiting.
 
 package server
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/server/latch"
@@ -26,42 +23,14 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// maxFastCommit is how far above its start a transaction may commit fast, if its client sets no limit. It bounds the harm of a
-// client that reads at a timestamp of the future: transactions then need two phases.
-const maxFastCommit = time.Minute
-
-// fastCommits knows the reads that the store has served, and the fast commits in progress. Its methods may be called from any
-// goroutine.
+// fastCommits are the fast commits in progress. Its methods may be called from any goroutine.
 type fastCommits struct {
-	timestamp func(context.Context) (uint64, error) // of the scheduler; nil: fast commits are refused
-	maxReadTS atomic.Uint64
-	running   atomic.Int64
-	keys      *latch.Table // of the fast commits in progress
-
-	mu      sync.Mutex
-	covered map[uint64]leadership // by region: maxReadTS covers the reads of earlier leaders
+	running atomic.Int64
+	keys    *latch.Table
 }
 
-// leadership identifies a period in which a region keeps the same leader and the same range.
-type leadership struct{ term, version uint64 }
-
-func newFastCommits(timestamp func(context.Context) (uint64, error)) *fastCommits {
-	return &fastCommits{timestamp: timestamp, keys: latch.New(), covered: map[uint64]leadership{}}
-}
-
-// observe raises maxReadTS, unless ts is txn.Latest.
-func (c *fastCommits) observe(ts uint64) {
-	for {
-		before := c.maxReadTS.Load()
-		if ts <= before || ts > txn.MaxTimestamp || c.maxReadTS.CompareAndSwap(before, ts) {
-			return
-		}
-	}
-}
-
-// beginRead must be called before a read at ts takes its snapshot. An empty list of keys means all keys. Error: that of ctx.
-func (c *fastCommits) beginRead(ctx context.Context, ts uint64, keys [][]byte) error {
-	c.observe(ts)
+// await waits until no fast commit of the keys is in progress. An empty list of keys means all keys. Error: that of ctx.
+func (c *fastCommits) await(ctx context.Context, keys [][]byte) error {
 	if c.running.Load() == 0 {
 		return nil
 	}
@@ -92,42 +61,17 @@ func (c *fastCommits) begin(ctx context.Context, keys [][]byte) (end func(), err
 	}, nil
 }
 
-// options returns the fast-commit options of a prewrite, as its client has requested them. If the scheduler doesn't answer, new
-// locks need two phases, but a repeated prewrite still gets the timestamp of the first one. The caller has called begin, and taken
-// the snapshot afterwards.
-func (c *fastCommits) options(ctx context.Context, snap engine.Snapshot, req *kvrpcpb.PrewriteRequest) txn.FastCommit {
-	limit := req.GetMaxCommitTs()
-	if limit == 0 {
-		limit = req.GetStartVersion() + uint64(maxFastCommit.Milliseconds())<<18
+// prewrite is txn.Prewrite with the timestamps of this store. For a fast commit, the caller has called begin, and taken the snapshot
+// afterwards.
+func (s *Server) prewrite(
+	ctx context.Context, rc *kvrpcpb.Context, snap engine.Snapshot, req txn.PrewriteRequest,
+) (txn.Prewritten, *engine.Batch, error) {
+	var allocate func() (uint64, error)
+	if s.timestamp != nil {
+		allocate = func() (uint64, error) { return s.timestamp(ctx) }
 	}
-	if !c.coverEarlierLeaders(ctx, snap, req.GetContext()) {
-		limit = 1 // below every commit timestamp
-	}
-	return txn.FastCommit{
-		AsyncCommit: req.GetUseAsyncCommit(), Secondaries: req.GetSecondaries(), OnePC: req.GetTryOnePc(),
-		MaxReadTS: c.maxReadTS.Load(), MaxCommitTS: limit,
-	}
-}
-
-// coverEarlierLeaders makes sure that maxReadTS covers the reads of the region's earlier leaders.
-func (c *fastCommits) coverEarlierLeaders(ctx context.Context, snap engine.Snapshot, rc *kvrpcpb.Context) bool {
-	if c.timestamp == nil {
-		return false
-	}
-	now := leadership{term: termOf(snap), version: rc.GetRegionEpoch().GetVersion()}
-	c.mu.Lock()
-	before, known := c.covered[rc.GetRegionId()]
-	c.mu.Unlock()
-	if known && before == now {
-		return true
-	}
-	ts, err := c.timestamp(ctx)
-	if err != nil {
-		return false
-	}
-	c.observe(ts)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.covered[rc.GetRegionId()] = now
-	return true
+	l := txn.Leadership{RegionID: rc.GetRegionId(), Term: termOf(snap), Version: rc.GetRegionEpoch().GetVersion()}
+	return s.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
+		return txn.Prewrite(snap, req)
+	})
 }

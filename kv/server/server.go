@@ -6,12 +6,12 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"tinykv/kv/server/latch"
+	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/tikvpb"
 )
@@ -45,13 +45,14 @@ type Server struct {
 	latches     *latch.Table
 	lockWaits   *lockWaits
 	fastCommits *fastCommits
+	timestamps  txn.Timestamps
 	clock       func() time.Time
 	log         *slog.Logger
 	metrics     *Metrics
 	inFlight    chan struct{} // one element for each request in progress
 	memory      *responseMemory
 	rawOnly     bool                                               // see Options
-	safePoint   atomic.Uint64                                      // see SetSafePoint
+	timestamp   func(context.Context) (uint64, error)              // see Options
 	deadlock    func(context.Context, lockwait.Wait, uint64) error // see Options
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
@@ -66,7 +67,8 @@ func New(storage Storage, options Options) *Server {
 		storage:     storage,
 		latches:     latch.New(),
 		lockWaits:   newLockWaits(),
-		fastCommits: newFastCommits(options.Timestamp),
+		fastCommits: &fastCommits{keys: latch.New()},
+		timestamp:   options.Timestamp,
 		clock:       options.Now,
 		log:         options.Logger,
 		metrics:     options.Metrics,

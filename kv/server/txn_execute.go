@@ -6,32 +6,35 @@ import (
 	"context"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/txn"
 	"tinykv/proto/kvrpcpb"
 )
 
 // A command returns what to write, given what it reads. A nil or empty batch writes nothing.
 type command func(engine.Snapshot) (*engine.Batch, error)
 
-// execute runs a command and writes its batch, as one step: no other command writes the keys in between. startTS is the
-// transaction of the command. Errors: errRawOnly, those of f, that of ctx, those of the storage.
-func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, startTS uint64, keys [][]byte, f command) error {
+// execute runs a command and writes its batch, as one step: no other command writes the keys in between.
+// Errors: errRawOnly, txn.TooOldError, those of f, that of ctx, those of the storage.
+func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command) error {
 	if s.rawOnly {
 		return errRawOnly
 	}
+	s.timestamps.Observe(access)
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err
 	}
 	defer release()
-	s.fastCommits.observe(startTS) // the command may roll the transaction back
-	batch, rc, err := s.evaluate(ctx, rc, 0, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) { return f(snap) })
+	batch, rc, err := s.evaluate(ctx, rc, 0, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
+		return s.timestamps.Run(snap, access, f)
+	})
 	if err != nil || batch == nil || batch.Len() == 0 {
 		return err
 	}
 	if err := s.storage.Write(ctx, rc, batch); err != nil {
 		return err
 	}
-	s.lockWaits.written(batch, startTS)
+	s.lockWaits.written(batch, access.StartTS)
 	return nil
 }
 
@@ -42,7 +45,7 @@ type finder func(snap engine.Snapshot, start []byte) (keys [][]byte, next []byte
 type keysCommand func(snap engine.Snapshot, keys [][]byte) (batch *engine.Batch, more bool, err error)
 
 // executeOnRegion runs a command on all keys of a region that find returns, a few at a time.
-func (s *Server) executeOnRegion(ctx context.Context, rc *kvrpcpb.Context, startTS uint64, find finder, f keysCommand) error {
+func (s *Server) executeOnRegion(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, find finder, f keysCommand) error {
 	for start := []byte(nil); ; {
 		var keys, next = [][]byte(nil), []byte(nil)
 		err := s.readSnapshot(ctx, rc, func(snap engine.Snapshot) (err error) {
@@ -50,7 +53,7 @@ func (s *Server) executeOnRegion(ctx context.Context, rc *kvrpcpb.Context, start
 			return err
 		})
 		for more := len(keys) > 0; more && err == nil; {
-			err = s.execute(ctx, rc, startTS, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+			err = s.execute(ctx, rc, access, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 				batch, more, err = f(snap, keys)
 				return batch, err
 			})

@@ -55,11 +55,13 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	return resp, err
 }
 
-// KvScanLock returns the locks of transactions that began at or below max_version.
+// KvScanLock returns the locks of transactions that began at or below max_version. No other transaction commits at or below it
+// afterwards.
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
-	err := s.readSnapshot(ctx, req.GetContext(), func(snap engine.Snapshot) error {
-		locks, err := txn.ScanLocks(snap, req.GetStartKey(), req.GetEndKey(), req.GetMaxVersion(), req.GetLimit())
+	maxTS := req.GetMaxVersion()
+	err := s.readWith(ctx, req.GetContext(), txn.ScanningLocks(maxTS), nil, func(snap engine.Snapshot) error {
+		locks, err := txn.ScanLocks(snap, req.GetStartKey(), req.GetEndKey(), maxTS, req.GetLimit())
 		for _, l := range locks {
 			resp.Locks = append(resp.Locks, lockToWire(l.Key, &l.Lock))
 		}
@@ -88,18 +90,25 @@ func (s *Server) readAt(
 	if rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RCCheckTS {
 		return fmt.Errorf("isolation level %v is not supported: use SI or RC", rc.GetIsolationLevel())
 	}
-	if err := s.fastCommits.beginRead(ctx, ts, keys); err != nil {
-		return err
-	}
 	read := txn.Read{
 		TS: ts, Resolved: rc.GetResolvedLocks(), Committed: rc.GetCommittedLocks(),
 		IgnoreLocks: rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
 	}
-	return s.readAnyReplica(ctx, rc, ts, func(snap engine.Snapshot) error {
-		if err := s.checkSafePoint(ts); err != nil {
-			return err
-		}
-		return f(snap, read)
+	return s.readWith(ctx, rc, txn.Reading(ts), keys, func(snap engine.Snapshot) error { return f(snap, read) })
+}
+
+// readWith runs f on a snapshot that has every fast commit of the keys at or below the timestamp of the read. Errors: txn.TooOldError, those of
+// readSnapshot.
+func (s *Server) readWith(
+	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f func(engine.Snapshot) error,
+) error {
+	s.timestamps.Observe(access)
+	if err := s.fastCommits.await(ctx, keys); err != nil {
+		return err
+	}
+	return s.readAnyReplica(ctx, rc, access.StartTS, func(snap engine.Snapshot) error {
+		_, err := s.timestamps.Run(snap, access, func(snap engine.Snapshot) (*engine.Batch, error) { return nil, f(snap) })
+		return err
 	})
 }
 

@@ -154,24 +154,6 @@ func TestGarbageCollectionOfARegion(t *testing.T) {
 	assert.False(t, it.Next(), "one version is left")
 }
 
-func TestTransactionsBelowTheSafePointAreRefused(t *testing.T) {
-	storage, _ := newEngineStorage(t)
-	srv := newTestServer(t, storage, Options{})
-	srv.prewrite(10, "a")
-	srv.commit(10, 15, "a")
-	srv.server.SetSafePoint(20)
-	get := func(ts uint64) *kvrpcpb.GetResponse {
-		resp, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Key: []byte("a"), Version: ts})
-		require.NoError(t, err)
-		return resp
-	}
-	const tooOld = "GC life time is shorter than transaction duration"
-	assert.Contains(t, get(19).GetError().GetAbort(), tooOld)
-	assert.Equal(t, "v", string(get(20).GetValue()))
-	assert.Contains(t, srv.prewrite(19, "a").GetErrors()[0].GetAbort(), tooOld)
-	assert.Contains(t, (<-srv.lock(srv.ctx(), 19, "a", -1)).GetErrors()[0].GetAbort(), tooOld)
-}
-
 // lock sends a request for a pessimistic lock and returns its response when there is one.
 func (srv *testServer) lock(ctx context.Context, startTS uint64, key string, wait int64) <-chan *kvrpcpb.PessimisticLockResponse {
 	answer := make(chan *kvrpcpb.PessimisticLockResponse, 1)
@@ -317,6 +299,49 @@ func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
 	resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), resp.GetOnePcCommitTs())
+}
+
+// unlockedKey returns the prewrite of transaction 10, which has locked "row", and writes "k" without a lock. Meanwhile transaction
+// 20 has committed "k" in one phase, at 1002.
+func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *kvrpcpb.PrewriteRequest) {
+	storage, _ := newEngineStorage(t)
+	srv, allocated = fastServer(t, storage)
+	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "row", -1)).GetErrors())
+	other, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(20, "k"))
+	require.NoError(t, err)
+	require.Equal(t, uint64(1002), other.GetOnePcCommitTs())
+	req = onePhase(10, "row")
+	req.ForUpdateTs, req.Mutations = 10, append(req.Mutations, &kvrpcpb.Mutation{Key: []byte("k"), Value: []byte("w")})
+	req.PessimisticActions = []kvrpcpb.PrewriteRequest_PessimisticAction{
+		kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK, kvrpcpb.PrewriteRequest_SKIP_PESSIMISTIC_CHECK,
+	}
+	return srv, allocated, req
+}
+
+func TestFastCommitKeepsTheCommitOfAnUnlockedKey(t *testing.T) {
+	srv, _, req := unlockedKey(t)
+	resp, err := srv.kv.KvPrewrite(srv.ctx(), req)
+	require.NoError(t, err)
+	assert.Equal(t, uint64(1003), resp.GetOnePcCommitTs())
+	assert.Equal(t, "v", string(srv.get(1002, "k").GetValue()))
+}
+
+func TestCommitInTwoPhasesKeepsTheCommitOfAnUnlockedKey(t *testing.T) {
+	srv, allocated, req := unlockedKey(t)
+	req.TryOnePc = false
+	_, err := srv.kv.KvPrewrite(srv.ctx(), req)
+	require.NoError(t, err)
+	require.Nil(t, srv.commit(10, allocated.Add(1), "row", "k").GetError())
+	assert.Equal(t, "v", string(srv.get(1002, "k").GetValue()))
+}
+
+func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
+	srv, _, req := unlockedKey(t)
+	req.Context = &kvrpcpb.Context{IsRetryRequest: true}
+	resp, err := srv.kv.KvPrewrite(srv.ctx(), req)
+	require.NoError(t, err)
+	require.Len(t, resp.GetErrors(), 1)
+	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
 // A read at a future timestamp must not push commit timestamps into the future.

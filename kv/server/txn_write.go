@@ -19,7 +19,10 @@ import (
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	prewrite := txn.PrewriteRequest{
 		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), TTL: req.GetLockTtl(), TxnSize: req.GetTxnSize(),
-		MinCommitTS: req.GetMinCommitTs(), ForUpdateTS: req.GetForUpdateTs(),
+		MinCommitTS: req.GetMinCommitTs(), ForUpdateTS: req.GetForUpdateTs(), Retry: req.GetContext().GetIsRetryRequest(),
+		FastCommit: txn.FastCommit{
+			AsyncCommit: req.GetUseAsyncCommit(), Secondaries: req.GetSecondaries(), OnePC: req.GetTryOnePc(), MaxCommitTS: req.GetMaxCommitTs(),
+		},
 	}
 	var keys [][]byte
 	for i, m := range req.GetMutations() {
@@ -38,8 +41,7 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 			prewrite.Mutations[c.GetIndex()].ForUpdateTS = c.GetExpectedForUpdateTs()
 		}
 	}
-	fast := req.GetUseAsyncCommit() || req.GetTryOnePc()
-	if fast {
+	if prewrite.AsyncCommit || prewrite.OnePC {
 		end, err := s.fastCommits.begin(ctx, keys)
 		if err != nil {
 			return nil, err
@@ -47,14 +49,8 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 		defer end()
 	}
 	resp := &kvrpcpb.PrewriteResponse{}
-	err := s.execute(ctx, req.GetContext(), req.GetStartVersion(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
-		if err := s.checkSafePoint(prewrite.StartTS); err != nil {
-			return nil, err // garbage collection may have removed a conflicting delete
-		}
-		if fast {
-			prewrite.FastCommit = s.fastCommits.options(ctx, snap, req)
-		}
-		result, batch, err := txn.Prewrite(snap, prewrite)
+	err := s.execute(ctx, req.GetContext(), prewrite.Access(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
+		result, batch, err := s.prewrite(ctx, req.GetContext(), snap, prewrite)
 		resp.MinCommitTs, resp.OnePcCommitTs = result.MinCommitTS, result.OnePCCommitTS
 		for _, locked := range result.Locked {
 			resp.Errors = append(resp.Errors, keyError(locked))
@@ -72,7 +68,7 @@ var operations = map[kvrpcpb.Op]txn.Op{
 
 // KvCommit turns the locks on keys into versions.
 func (s *Server) KvCommit(ctx context.Context, req *kvrpcpb.CommitRequest) (*kvrpcpb.CommitResponse, error) {
-	err := s.execute(ctx, req.GetContext(), req.GetStartVersion(), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
 		return txn.Commit(snap, req.GetKeys(), req.GetStartVersion(), req.GetCommitVersion())
 	})
 	return &kvrpcpb.CommitResponse{CommitVersion: req.GetCommitVersion()}, err
@@ -80,7 +76,7 @@ func (s *Server) KvCommit(ctx context.Context, req *kvrpcpb.CommitRequest) (*kvr
 
 // KvBatchRollback rolls a transaction back on keys.
 func (s *Server) KvBatchRollback(ctx context.Context, req *kvrpcpb.BatchRollbackRequest) (*kvrpcpb.BatchRollbackResponse, error) {
-	err := s.execute(ctx, req.GetContext(), req.GetStartVersion(), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
 		return txn.Rollback(snap, req.GetKeys(), req.GetStartVersion())
 	})
 	return &kvrpcpb.BatchRollbackResponse{}, err
@@ -90,7 +86,7 @@ func (s *Server) KvBatchRollback(ctx context.Context, req *kvrpcpb.BatchRollback
 // timestamp.
 func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error) {
 	keys := [][]byte{req.GetKey()}
-	err := s.execute(ctx, req.GetContext(), req.GetStartVersion(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
 		return txn.Cleanup(snap, req.GetKey(), req.GetStartVersion(), req.GetCurrentTs())
 	})
 	var committed *txn.CommittedError
@@ -103,15 +99,14 @@ func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*k
 // KvCheckTxnStatus returns the status of a transaction, as its primary shows it.
 func (s *Server) KvCheckTxnStatus(ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest) (*kvrpcpb.CheckTxnStatusResponse, error) {
 	resp := &kvrpcpb.CheckTxnStatusResponse{}
-	keys := [][]byte{req.GetPrimaryKey()}
-	s.fastCommits.observe(req.GetCallerStartTs()) // the caller may read past the transaction's locks
-	err := s.execute(ctx, req.GetContext(), req.GetLockTs(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
-		status, batch, err := txn.CheckStatus(snap, txn.StatusRequest{
-			Primary: req.GetPrimaryKey(), StartTS: req.GetLockTs(),
-			CallerStartTS: req.GetCallerStartTs(), CurrentTS: req.GetCurrentTs(),
-			RollbackIfNotExist: req.GetRollbackIfNotExist(), ForceSyncCommit: req.GetForceSyncCommit(),
-			ResolvingPessimisticLock: req.GetResolvingPessimisticLock(), VerifyIsPrimary: req.GetVerifyIsPrimary(),
-		})
+	check := txn.StatusRequest{
+		Primary: req.GetPrimaryKey(), StartTS: req.GetLockTs(),
+		CallerStartTS: req.GetCallerStartTs(), CurrentTS: req.GetCurrentTs(),
+		RollbackIfNotExist: req.GetRollbackIfNotExist(), ForceSyncCommit: req.GetForceSyncCommit(),
+		ResolvingPessimisticLock: req.GetResolvingPessimisticLock(), VerifyIsPrimary: req.GetVerifyIsPrimary(),
+	}
+	err := s.execute(ctx, req.GetContext(), check.Access(), [][]byte{check.Primary}, func(snap engine.Snapshot) (*engine.Batch, error) {
+		status, batch, err := txn.CheckStatus(snap, check)
 		resp.Action, resp.CommitVersion = kvrpcpb.Action(status.Action), status.CommitTS
 		if status.Lock != nil {
 			resp.LockTtl, resp.LockInfo = status.Lock.TTL, lockToWire(req.GetPrimaryKey(), status.Lock)
@@ -126,7 +121,7 @@ func (s *Server) KvCheckSecondaryLocks(
 	ctx context.Context, req *kvrpcpb.CheckSecondaryLocksRequest,
 ) (*kvrpcpb.CheckSecondaryLocksResponse, error) {
 	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
-	err := s.execute(ctx, req.GetContext(), req.GetStartVersion(), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
 		status, batch, err := txn.CheckSecondaryLocks(snap, req.GetKeys(), req.GetStartVersion())
 		resp.CommitTs = status.CommitTS
 		for _, l := range status.Locks {
@@ -156,14 +151,14 @@ func (s *Server) KvResolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequ
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.ResolveLockResponse{}, s.executeOnRegion(ctx, req.GetContext(), req.GetStartVersion(), find, resolve)
+	return &kvrpcpb.ResolveLockResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), find, resolve)
 }
 
 // KvTxnHeartBeat prolongs the primary lock of a transaction.
 func (s *Server) KvTxnHeartBeat(ctx context.Context, req *kvrpcpb.TxnHeartBeatRequest) (*kvrpcpb.TxnHeartBeatResponse, error) {
 	resp := &kvrpcpb.TxnHeartBeatResponse{}
 	primary, start := req.GetPrimaryLock(), req.GetStartVersion()
-	err := s.execute(ctx, req.GetContext(), start, [][]byte{primary}, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(start), [][]byte{primary}, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		resp.LockTtl, batch, err = txn.Heartbeat(snap, primary, start, req.GetAdviseLockTtl())
 		return batch, err
 	})
@@ -185,14 +180,10 @@ func (s *Server) KvPessimisticLock(
 		lock.Keys = append(lock.Keys, txn.LockKey{Key: m.GetKey(), NotExists: m.GetAssertion() == kvrpcpb.Assertion_NotExist})
 		keys = append(keys, m.GetKey())
 	}
-	s.fastCommits.observe(lock.ForUpdateTS) // it returns values
 	var locked []txn.LockedKey
 	timeout := s.lockWaits.timeout(req.GetWaitTimeout())
 	err := s.lockKeys(ctx, lock.StartTS, timeout, func(onLocked func(*txn.KeyIsLockedError) error) error {
-		return s.execute(ctx, req.GetContext(), lock.StartTS, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-			if err = s.checkSafePoint(lock.StartTS); err != nil {
-				return nil, err
-			}
+		return s.execute(ctx, req.GetContext(), lock.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 			locked, batch, err = txn.LockKeys(snap, lock)
 			var other *txn.KeyIsLockedError
 			if errors.As(err, &other) {
@@ -257,7 +248,7 @@ func (s *Server) KVPessimisticRollback(
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.PessimisticRollbackResponse{}, s.executeOnRegion(ctx, req.GetContext(), start, find, unlock)
+	return &kvrpcpb.PessimisticRollbackResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, unlock)
 }
 
 // KvDeleteRange atomically removes all versions and locks of a range. No transaction may use the range meanwhile.

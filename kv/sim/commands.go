@@ -19,16 +19,15 @@ import (
 type txnCommand struct {
 	what   string
 	keys   [][]byte
-	ts     uint64 // of the read, or of the start of the transaction that the command may end
-	reads  bool   // it writes nothing
-	scans  bool   // it may read all keys of the region
-	fast   bool   // it may commit the transaction, at a timestamp that the server chooses
+	access txn.Access
+	reads  bool // it writes nothing
+	scans  bool // it may read all keys of the region
+	fast   bool // it may commit the transaction, at a timestamp that the server chooses
 	round  *round
 	answer reply // when the round has ended
 
 	// run returns the result and what to write. It runs on the server.
-	run       func(engine.Snapshot) (result any, batch *engine.Batch, err error)
-	maxReadTS uint64 // of the server, for a fast command
+	run func(engine.Snapshot, *attempt) (result any, batch *engine.Batch, err error)
 }
 
 // commandResult is what a command returns.
@@ -158,7 +157,7 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 // see kv/server/fast_commit.go.
 func (p *process) latchCommand(a *attempt) bool {
 	cmd := a.call.command
-	p.maxReadTS = max(p.maxReadTS, cmd.ts)
+	p.timestamps.Observe(cmd.access)
 	for _, other := range p.latched {
 		if other.call.command == nil || cmd.reads && !other.call.command.fast {
 			continue
@@ -179,11 +178,11 @@ func (p *process) latchCommand(a *attempt) bool {
 // runCommand runs a command on a snapshot. What it wants to write is in a.batch afterwards.
 func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 	cmd := a.call.command
-	if cmd.fast {
-		p.coverEarlierLeaders(a)
-		cmd.maxReadTS = p.maxReadTS
-	}
-	value, batch, err := cmd.run(snap)
+	var value any
+	batch, err := p.timestamps.Run(snap, cmd.access, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		value, batch, err = cmd.run(snap, a)
+		return batch, err
+	})
 	if err != nil && p.corrupted {
 		return reply{lost: true}
 	}
@@ -192,16 +191,13 @@ func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 	return reply{result: a.result}
 }
 
-// leadership identifies a period in which a store leads a region in one term and the region's range doesn't change.
-type leadership struct{ region, term, version uint64 }
-
-// coverEarlierLeaders raises maxReadTS above all reads that earlier leaders of a region have served.
-func (p *process) coverEarlierLeaders(a *attempt) {
-	now := leadership{a.region, a.term, a.route.region.Epoch.Version}
-	if !p.covered[now] {
-		p.maxReadTS = max(p.maxReadTS, p.c.scheduler.timestamp())
-		p.covered[now] = true
-	}
+// prewrite runs a prewrite with the timestamps of the store that has received it.
+func (a *attempt) prewrite(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
+	l := txn.Leadership{RegionID: a.region, Term: a.term, Version: a.route.region.Epoch.Version}
+	allocate := func() (uint64, error) { return a.process.c.scheduler.timestamp(), nil }
+	return a.process.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
+		return txn.Prewrite(snap, req)
+	})
 }
 
 // Timestamp implements percolator.Cluster.
@@ -241,7 +237,7 @@ func ignore([][]byte, any) {}
 // BatchGet implements percolator.Cluster.
 func (t *transactor) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
 	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "get", ts: read.TS, reads: true, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "get", access: txn.Reading(read.TS), reads: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			found, err := txn.BatchGet(snap, keys, read)
 			return found, nil, err
 		}}
@@ -261,7 +257,7 @@ func (t *transactor) Scan(_ context.Context, options txn.ScanOptions, read txn.R
 		return page, nil
 	}
 	_, err = t.send(keys[:1], func(_ [][]byte, r region.Region) *txnCommand {
-		return &txnCommand{what: "scan", ts: read.TS, reads: true, scans: true, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "scan", access: txn.Reading(read.TS), reads: true, scans: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			rest := slices.IndexFunc(keys, func(key []byte) bool { return !r.Range.Contains(txnName(key)) })
 			options := options
 			if options.End = nil; rest >= 0 {
@@ -298,12 +294,10 @@ func (t *transactor) Prewrite(_ context.Context, req txn.PrewriteRequest) (resul
 		if !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, req.Primary) }) {
 			part.Secondaries = nil
 		}
-		cmd := &txnCommand{what: "prewrite", ts: req.StartTS, fast: part.AsyncCommit || part.OnePC}
-		cmd.run = func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			part.MaxReadTS = cmd.maxReadTS
-			return unpack(txn.Prewrite(snap, part))
-		}
-		return cmd
+		return &txnCommand{what: "prewrite", access: part.Access(), fast: part.AsyncCommit || part.OnePC,
+			run: func(snap engine.Snapshot, a *attempt) (any, *engine.Batch, error) {
+				return unpack(a.prewrite(snap, part))
+			}}
 	}, func(keys [][]byte, prewritten any) {
 		part := percolator.Part{Mutations: mutations(keys), Prewritten: prewritten.(txn.Prewritten)}
 		if part.OnePCCommitTS > 0 {
@@ -324,7 +318,7 @@ func unpack[T any](value T, batch *engine.Batch, err error) (any, *engine.Batch,
 // write sends a command without a result.
 func (t *transactor) write(what string, keys [][]byte, startTS uint64, f func(engine.Snapshot, [][]byte) (*engine.Batch, error)) error {
 	_, err := t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: what, ts: startTS, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: what, access: txn.Ending(startTS), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			batch, err := f(snap, keys)
 			return nil, batch, err
 		}}
@@ -333,17 +327,8 @@ func (t *transactor) write(what string, keys [][]byte, startTS uint64, f func(en
 }
 
 // CommitPrimary implements percolator.Cluster.
-func (t *transactor) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
-	unanswered, err := t.send(keys[:1], func(primary [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "commit the primary", ts: startTS, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			batch, err := txn.Commit(snap, primary, startTS, commitTS)
-			return nil, batch, err
-		}}
-	}, ignore)
-	if unanswered && errors.Is(err, errNoAnswer) {
-		err = errors.Join(percolator.ErrUndetermined, err)
-	}
-	return keys[1:], err
+func (t *transactor) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
+	return keys[1:], t.Commit(ctx, keys[:1], startTS, commitTS)
 }
 
 // Commit implements percolator.Cluster.
@@ -366,8 +351,7 @@ func (t *transactor) Heartbeat(context.Context, []byte, uint64, uint64) error { 
 // CheckStatus implements percolator.Cluster.
 func (t *transactor) CheckStatus(_ context.Context, req txn.StatusRequest) (status txn.Status, err error) {
 	_, err = t.send([][]byte{req.Primary}, func([][]byte, region.Region) *txnCommand {
-		ts := max(req.StartTS, req.CallerStartTS)
-		return &txnCommand{what: "check the status at", ts: ts, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "check the status at", access: req.Access(), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			return unpack(txn.CheckStatus(snap, req))
 		}}
 	}, func(_ [][]byte, found any) { status = found.(txn.Status) })
@@ -378,7 +362,7 @@ func (t *transactor) CheckStatus(_ context.Context, req txn.StatusRequest) (stat
 func (t *transactor) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (status txn.SecondaryStatus, err error) {
 	t.c.cover("async commit of a dead client")
 	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "check the locks of", ts: startTS, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "check the locks of", access: txn.Ending(startTS), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			return unpack(txn.CheckSecondaryLocks(snap, keys, startTS))
 		}}
 	}, func(_ [][]byte, found any) {
@@ -398,7 +382,7 @@ func (t *transactor) Resolve(_ context.Context, keys [][]byte, startTS, commitTS
 // LockKeys implements percolator.Cluster. The transactions lock one key at a time.
 func (t *transactor) LockKeys(_ context.Context, req txn.LockRequest) (locked []txn.LockedKey, err error) {
 	_, err = t.send([][]byte{req.Keys[0].Key}, func([][]byte, region.Region) *txnCommand {
-		return &txnCommand{what: "lock", ts: req.ForUpdateTS, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "lock", access: req.Access(), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			return unpack(txn.LockKeys(snap, req))
 		}}
 	}, func(_ [][]byte, found any) { locked = found.([]txn.LockedKey) })
@@ -419,7 +403,7 @@ func (t *transactor) locks() (locks []*txn.KeyIsLockedError, err error) {
 		keys = append(keys, t.c.keyspace.txnKey(i))
 	}
 	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "find locks of", reads: true, run: func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return &txnCommand{what: "find locks of", reads: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
 			var found []*txn.KeyIsLockedError
 			for _, key := range keys {
 				locks, err := txn.ScanLocks(snap, key, append(bytes.Clone(key), 0), txn.MaxTimestamp, 1)

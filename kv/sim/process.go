@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/txn"
 	"tinykv/raft"
 )
 
@@ -81,10 +82,9 @@ type process struct {
 	waiting     map[uint64]*attempt // requests without an answer, by id
 	cancelled   []uint64
 	latched     []*attempt
-	maxReadTS   uint64              // the greatest timestamp at which transactions have read here
-	covered     map[leadership]bool // in which maxReadTS covers the reads of earlier leaders
-	lastMessage *replica.Message    // for forged messages
-	lastHeader  snapshot.Header     // for forged snapshots
+	timestamps  *txn.Timestamps
+	lastMessage *replica.Message // for forged messages
+	lastHeader  snapshot.Header  // for forged snapshots
 	forged      int
 	streams     []*stream // from and to this process
 	discards    uint64    // that were started
@@ -113,7 +113,7 @@ func (p *process) start() {
 	p.incarnation++
 	*p = process{c: c, id: p.id, log: p.log, data: p.data, snapshotFiles: p.snapshotFiles, bootstrapped: p.bootstrapped,
 		corrupted: p.corrupted, keptDown: p.keptDown, incarnation: p.incarnation, replicas: p.replicas,
-		waiting: map[uint64]*attempt{}, covered: map[leadership]bool{}, clockSetAt: c.now, drift: c.initialDrift(p)}
+		waiting: map[uint64]*attempt{}, timestamps: &txn.Timestamps{}, clockSetAt: c.now, drift: c.initialDrift(p)}
 	for _, r := range p.replicas {
 		r.restart(p)
 	}

@@ -71,7 +71,7 @@ func (c *Cluster) describeCall(a *attempt) string {
 		names = append(names, c.keyName(key))
 	}
 	if a.call.command != nil {
-		return fmt.Sprintf("request %d: %s %q at %d", a.id, a.call.command.what, a.call.command.keys, a.call.command.ts)
+		return fmt.Sprintf("request %d: %s %q at %d", a.id, a.call.command.what, a.call.command.keys, a.call.command.access.StartTS)
 	}
 	s := fmt.Sprintf("call %d, request %d: %v %s", a.call.id, a.id, a.call.kind, strings.Join(names, ", "))
 	if a.call.kind == callPut || a.call.kind == callSwap {

@@ -29,6 +29,7 @@
 //  4. Committed stays committed, and rolled back stays rolled back.
 //  5. Every command may arrive twice, late, or after its opposite. A repeated command changes nothing.
 //  6. A command writes one batch or nothing. Invalid input is an error and never causes a panic.
+//  7. A command that needs a record that was collected fails, on every store that has applied the collection.
 //
 // The caller guarantees that no other command writes the keys between the snapshot and the end of the write, that timestamps
 // are unique and increase, and that a commit timestamp is allocated after the last prewrite has succeeded.
@@ -36,7 +37,7 @@
 // # Reading order
 //
 // get.go, prewrite.go, commit.go: a transaction that succeeds. rollback.go, status.go, resolve.go: what other clients do with its
-// locks. Then scan.go, gc.go, pessimistic.go and fast_commit.go.
+// locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go and timestamps.go.
 //
 // # Example
 //
@@ -48,5 +49,5 @@
 //
 // # What it leaves out
 //
-// Timestamps, waiting, and detecting deadlocks. Shared locks and flashback.
+// Allocating timestamps, waiting, and detecting deadlocks. Shared locks and flashback.
 package txn

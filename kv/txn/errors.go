@@ -135,11 +135,12 @@ func (e *PessimisticLockRolledBackError) Error() string {
 	return fmt.Sprintf("PessimisticLockRolledBack: transaction %d was rolled back and can't lock key %s", e.StartTS, quote(e.Key))
 }
 
-// TooOldError : the transaction began before the safe point of garbage collection, so it may miss data and conflicts. Start it again.
+// TooOldError : garbage collection has reached the start of the transaction, so it may miss data, conflicts, and its own outcome.
+// Start it again, unless an earlier commit request got no answer.
 type TooOldError struct{ StartTS, SafePoint uint64 }
 
 func (e *TooOldError) Error() string {
-	return fmt.Sprintf("GC life time is shorter than transaction duration: transaction %d began before the safe point %d",
+	return fmt.Sprintf("GC life time is shorter than transaction duration: transaction %d is not above the safe point %d",
 		e.StartTS, e.SafePoint)
 }
 

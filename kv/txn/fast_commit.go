@@ -19,7 +19,7 @@ type FastCommit struct {
 
 	// MaxReadTS is at least the timestamp of every read that this store has served, and the start timestamp of every
 	// transaction that it has rolled back. If a read arrives after the prewrite's snapshot and is below the resulting timestamp, it
-	// must wait until the batch is written.
+	// must wait until the batch is written. Timestamps.Prewrite sets it.
 	MaxReadTS uint64
 
 	// MaxCommitTS is the highest timestamp at which the client can commit. Above it, the transaction needs two phases. 0 is no
@@ -29,7 +29,8 @@ type FastCommit struct {
 
 // commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps are 0 if the transaction needs two
 // phases: if the client wants that; if the timestamp would be above MaxCommitTS; if a part of the transaction was prewritten
-// for two phases.
+// for two phases; if the request locks some keys and only checks others. A check leaves no record, so its repetition may fail
+// although the first request has committed the transaction.
 //
 // Keys that were prewritten before keep their timestamp: others may have acted on it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
@@ -37,12 +38,14 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		return Prewritten{}
 	}
 	ts := req.StartTS + 1
-	repeated, added := false, false
+	repeated, added, checks := false, false, false
 	for _, t := range targets {
 		switch {
 		case t.Op == OpCheckNotExists: // it leaves no lock, and other clients compute the commit timestamp from the locks
+			checks = true
 		case t.existing == nil:
 			added = true
+			ts = max(ts, t.above+1)
 			if t.replaced != nil {
 				ts = max(ts, t.replaced.MinCommitTS)
 			}
@@ -55,7 +58,7 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 	}
 	if added {
 		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
-		if req.MaxCommitTS > 0 && ts > req.MaxCommitTS {
+		if checks || req.MaxCommitTS > 0 && ts > req.MaxCommitTS {
 			return Prewritten{}
 		}
 	}

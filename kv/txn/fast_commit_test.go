@@ -20,10 +20,20 @@ func TestAsyncCommit(t *testing.T) {
 		"a part was prewritten for two phases": `
 			prewrite 10 a=1       -> ok
 			prewrite 10 a=1 b=1 --async -> ok`,
-		"a key without a lock doesn't raise the timestamp": `
-			prewrite 10 a=1 !b --async --max-read=30 -> ok, commits at 31
+		// The repetition fails. If the first request had been an async commit, readers would commit the transaction nevertheless.
+		"a key that is only checked needs two phases": `
+			prewrite 10 a=1 !b --async --max-read=30 -> ok
+			prewrite 20 b=2 --one-pc --max-read=30 -> committed at 31
+			prewrite 10 a=1 !b --async --max-read=40 -> WriteConflict(Optimistic, 31)
+			status 10 a --now=99s -> rolled back TTLExpireRollback`,
+		// No lock would tell others about the two phases, and they would commit at another timestamp than the client.
+		"a request that adds no lock keeps the async commit": `
+			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			prewrite 10 a=1 !b --async --max-read=40 -> ok, commits at 31
 			prewrite 10 !c --async --primary=a --max-read=40 -> ok, commits at 11`,
+		"above the commit of an unlocked key": `
+			prewrite 20 k=2 --one-pc --max-read=30 -> committed at 31
+			prewrite 10 k=1 --async --for-update=10 --max-read=30 -> ok, commits at 32`,
 		"the secondaries decide": `
 			prewrite 10 a=1 b=1 c=1 --async --max-read=30 -> ok, commits at 31
 			status 10 a --now=99s -> locked, min-commit 31
@@ -78,6 +88,19 @@ func TestOnePhaseCommit(t *testing.T) {
 			lock 10 20 a          -> none
 			prewrite 10 a?=1 --one-pc --for-update=20 -> committed at 21
 			records a             -> 21:put@10`,
+		// After a split, the repetition would reach b alone, and find no record of the commit there.
+		"a key that is only checked needs two phases": `
+			prewrite 10 a=1 !b --one-pc -> ok
+			records a             -> locked:put@10`,
+		"above the commit of an unlocked key": `
+			lock 10 10 row        -> none
+			prewrite 20 k=2 --one-pc --max-read=30 -> committed at 31
+			prewrite 10 row?=1 k=1 --one-pc --for-update=10 --max-read=30 -> committed at 32
+			records k             -> 32:put@10 31:put@20`,
+		"above the commit that a forced lock has passed": `
+			prewrite 20 k=2 --one-pc --max-read=30 -> committed at 31
+			lock 10 10 k --force  -> conflict 31 2
+			prewrite 10 k?=1 --one-pc --for-update=10 --max-read=30 -> committed at 32`,
 		"conflicts": `
 			prewrite 20 a=1 --one-pc -> committed at 21
 			prewrite 15 a=1 b=1 --one-pc -> WriteConflict(Optimistic, 21)

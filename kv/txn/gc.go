@@ -49,6 +49,7 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 // CollectGarbage returns the batch that removes what no reader at or above safePoint sees: of each key, all versions below the
 // newest one at or below safePoint, that version as well if it is a delete, and all lock and rollback records at or below
 // safePoint. Every lock of a transaction that began at or below safePoint must have been resolved before: see ScanLocks.
+// A batch that removes something also raises the safe point of each store that applies it: see Timestamps.Run.
 //
 // more says that the batch would have been too large: write it, and call CollectGarbage again. Reads between two batches return
 // the same results as before.
@@ -82,6 +83,9 @@ func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batc
 		if deleted != nil {
 			removeVersion(batch, key, *deleted)
 		}
+	}
+	if batch.Len() > 0 {
+		batch.RaiseSafePoint(safePoint)
 	}
 	return batch, more, nil
 }

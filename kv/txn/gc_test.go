@@ -69,7 +69,7 @@ func TestGarbageCollectionInBatches(t *testing.T) {
 		require.Equal(t, "none", s.Do(fmt.Sprintf("get %d hot", safePoint)))
 	}
 	assert.Equal(t, 3, batches)
-	assert.Empty(t, s.Dump())
+	assert.Empty(t, s.Do("records hot"))
 }
 
 func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {

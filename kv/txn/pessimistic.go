@@ -213,6 +213,25 @@ func (req *PrewriteRequest) lockedError(m Mutation, lock *mvcc.Lock) error {
 	return locked
 }
 
+// checkUnlocked returns the timestamp of the newest record of a key that a pessimistic transaction writes with CheckNothing, or 0.
+//
+// A commit above ForUpdateTS shows that the other lock has not protected the key. As in TiKV, that is an error only for a
+// repeated request: PessimisticLockNotFoundError.
+func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest uint64, err error) {
+	if req.ForUpdateTS == 0 || t.Check != CheckNothing {
+		return 0, nil
+	}
+	v, _, err := reader.Newest(t.key, Latest)
+	newest = v.CommitTS
+	for req.Retry && err == nil && v.CommitTS > req.ForUpdateTS {
+		if v.Kind != mvcc.KindRollback { // any transaction may leave a rollback, without a lock
+			return 0, &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
+		}
+		v, _, err = reader.Newest(t.key, v.CommitTS-1)
+	}
+	return newest, err
+}
+
 // conflictError returns the error of a prewrite to a key that another transaction has written since StartTS, or nil if there is
 // no conflict. A pessimistic transaction that has lost its lock may go on if the key has no new version since it began.
 func (req *PrewriteRequest) conflictError(m Mutation, newest mvcc.Version) error {

@@ -135,6 +135,12 @@ func TestPessimisticPrewrite(t *testing.T) {
 			commit 20 25 a        -> ok
 			lock 10 30 row        -> none
 			prewrite 10 row?=1 a=1 --for-update=30 -> ok`,
+		"a repeated request finds that the key was not protected": `
+			prewrite 20 a=2       -> ok
+			commit 20 25 a        -> ok
+			rollback 40 a         -> ok
+			prewrite 10 a=1 --for-update=24 --retry -> PessimisticLockNotFound
+			prewrite 10 a=1 --for-update=25 --retry -> ok`,
 		"a key that is checked late": `
 			prewrite 20 a=2       -> ok
 			commit 20 25 a        -> ok

@@ -54,6 +54,7 @@ type PrewriteRequest struct {
 
 	MinCommitTS uint64 // 0, or the lowest timestamp at which the transaction may commit
 	ForUpdateTS uint64 // of a pessimistic transaction; 0 for an optimistic one
+	Retry       bool   // the client has sent the request before
 
 	FastCommit // for transactions that save a round trip; the zero value is the usual commit in two phases
 }
@@ -66,6 +67,8 @@ type Prewritten struct {
 
 	MinCommitTS   uint64 // with AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two phases
 	OnePCCommitTS uint64 // with OnePC: the transaction is committed at this timestamp, or 0 if it needs two phases
+
+	aboveUnseen bool // a key has a record above ForUpdateTS: see Timestamps.Prewrite
 }
 
 // lockList collects Prewritten.Locked.
@@ -136,6 +139,7 @@ type target struct {
 	key        mvcc.Key
 	existing   *mvcc.Lock      // the transaction has prewritten the key before: it stays as it is
 	replaced   *mvcc.Lock      // the pessimistic lock that the new one replaces, or nil
+	above      uint64          // the key may have a record up to here that is no conflict: the commit must land above it
 	lastChange mvcc.LastChange // for OpLock
 	assertion  error           // the result of checkAssertion
 }
@@ -144,7 +148,7 @@ type target struct {
 //
 //   - A key that the transaction has locked is fine, whatever its history.
 //   - A key that another transaction has locked is a KeyIsLockedError.
-//   - The history of any other key must pass checkHistory.
+//   - The history of any other key must pass checkHistory and checkUnlocked.
 //
 // Errors: also CommittedError, if the transaction is committed on the key. That error takes precedence over all others.
 func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target, error) {
@@ -157,7 +161,7 @@ func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target,
 		if m.ForUpdateTS > 0 && lock.ForUpdateTS != m.ForUpdateTS { // another request took this lock; others may have written in between
 			return t, &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
 		}
-		t.replaced = lock
+		t.replaced, t.above = lock, lock.ForUpdateTS
 	case lock != nil && lock.StartTS == req.StartTS:
 		t.existing = lock
 		return t, nil
@@ -165,6 +169,9 @@ func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target,
 		return t, req.unlessCommitted(reader, t, req.lockedError(m, lock))
 	default:
 		if err := checkHistory(reader, req, t); err != nil {
+			return t, err
+		}
+		if t.above, err = checkUnlocked(reader, req, t); err != nil {
 			return t, err
 		}
 	}
@@ -254,6 +261,7 @@ func (req *PrewriteRequest) write(targets []target) (Prewritten, *engine.Batch, 
 		if t.existing != nil || t.Op == OpCheckNotExists {
 			continue
 		}
+		result.aboveUnseen = result.aboveUnseen || t.above > req.ForUpdateTS
 		lock := req.lock(t, result)
 		if lock.Kind == mvcc.KindPut && lock.ShortValue == nil {
 			mvcc.PutValue(batch, t.key, req.StartTS, t.Value)

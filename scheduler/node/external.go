@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"tinykv/kv/sys/clock"
 	"tinykv/scheduler/server"
 )
 
@@ -59,7 +60,7 @@ func (n *Node) openExternal(ctx context.Context, cfg *Config, options ...grpc.Se
 	if err := n.register(ctx, cfg, memberPrefix+advertised.Host, self); err != nil {
 		return nil, nil, err
 	}
-	m := &member{client: n.client, name: memberID(self.ID), ttlSeconds: leaseSeconds}
+	m := &member{client: n.client, name: memberID(self.ID), ttlSeconds: leaseSeconds, now: clock.Now}
 	m.list = m.registered
 	g := grpc.NewServer(append(options, grpc.UnknownServiceHandler(n.forwardToEtcd))...)
 	grpc_health_v1.RegisterHealthServer(g, health.NewServer())

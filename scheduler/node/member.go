@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
+	"tinykv/kv/sys/clock"
 	"tinykv/scheduler/server"
 )
 
@@ -43,12 +44,13 @@ type member struct {
 	client     *clientv3.Client
 	name       string // the value of leaderKey while this member leads
 	ttlSeconds int64
+	now        func() time.Duration       // the clock of leases
 	leadership atomic.Pointer[leadership] // the last one
 }
 
 // newMember returns the member of a scheduler with an embedded etcd. The schedulers are the members of etcd, and have their ids.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
-	m := &member{client: client, name: memberID(uint64(etcd.MemberID())), ttlSeconds: leaseSeconds}
+	m := &member{client: client, name: memberID(uint64(etcd.MemberID())), ttlSeconds: leaseSeconds, now: clock.Now}
 	if alone {
 		m.ttlSeconds = aloneLeaseSeconds
 	}
@@ -147,7 +149,7 @@ func (m *member) awaitDeletion(ctx context.Context, from int64) {
 func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
-	start := time.Now()
+	start := m.now()
 	lease, err := m.client.Grant(ctx, m.ttlSeconds)
 	if err != nil {
 		return nil, fmt.Errorf("get a lease from etcd: %w", err)
@@ -162,7 +164,7 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 	}
 	l := &leadership{
 		client: m.client, lease: lease.ID, ttl: m.ttl(), revision: res.Header.Revision,
-		done: make(chan struct{}),
+		now: m.now, done: make(chan struct{}),
 	}
 	l.extend(start)
 	m.leadership.Store(l)
@@ -174,23 +176,22 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 //
 // Invariants:
 //
-//  1. The lease expires in this member before it expires in etcd: the member counts from before it sent the renewal.
+//  1. The lease expires in this member before it expires in etcd: the member counts from before it sent the renewal, and
+//     also while its machine sleeps.
 //  2. A write succeeds only while the key of the leader is the one that this leadership has written.
 type leadership struct {
 	client   *clientv3.Client
 	lease    clientv3.LeaseID
 	ttl      time.Duration
 	revision int64 // of leaderKey
+	now      func() time.Duration
 
-	expires atomic.Pointer[time.Time]
+	expires atomic.Int64 // by now
 	end     sync.Once
 	done    chan struct{} // closed by end
 }
 
-func (l *leadership) extend(from time.Time) {
-	expires := from.Add(l.ttl)
-	l.expires.Store(&expires)
-}
+func (l *leadership) extend(from time.Duration) { l.expires.Store(int64(from + l.ttl)) }
 
 // Valid implements server.Leadership.
 func (l *leadership) Valid() bool {
@@ -198,7 +199,7 @@ func (l *leadership) Valid() bool {
 	case <-l.done:
 		return false
 	default:
-		return time.Now().Before(*l.expires.Load())
+		return int64(l.now()) < l.expires.Load()
 	}
 }
 
@@ -217,7 +218,7 @@ func (l *leadership) renew() {
 		case <-l.done:
 			return
 		}
-		start := time.Now()
+		start := l.now()
 		ctx, cancel := context.WithTimeout(context.Background(), l.ttl/3)
 		_, err := l.client.KeepAliveOnce(ctx, l.lease)
 		cancel()

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -103,9 +104,22 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	m := newTestMember(t)
 	l, err := m.Campaign(step(t))
 	require.NoError(t, err)
-	first := *l.(*leadership).expires.Load()
-	require.Eventually(t, func() bool { return time.Now().After(first) }, stepLimit, 10*time.Millisecond)
+	first := l.(*leadership).expires.Load()
+	require.Eventually(t, func() bool { return int64(m.now()) > first }, stepLimit, 10*time.Millisecond)
 	assert.True(t, l.Valid())
 	l.Resign(step(t))
+	assert.False(t, l.Valid())
+}
+
+// Go's clock doesn't count the sleep. Meanwhile another member may have been elected, and may have allocated higher timestamps.
+func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
+	m := newTestMember(t)
+	var slept atomic.Int64
+	m.now = func() time.Duration { return time.Duration(slept.Load()) }
+	l, err := m.Campaign(step(t))
+	require.NoError(t, err)
+	defer l.Resign(step(t))
+	require.True(t, l.Valid())
+	slept.Store(int64(time.Hour))
 	assert.False(t, l.Valid())
 }

@@ -13,7 +13,8 @@ import (
 // Cluster executes the commands of package txn on keys of any region. It divides the keys by region, sends the parts
 // concurrently, and sends a part again after a region error or a lost response, which is harmless: every command is idempotent.
 //
-// Errors: those of the command in package txn. All others mean that there was no answer in time, or that the request is invalid.
+// Errors: those of the command in package txn. All others mean that there was no answer in time, that the request is invalid, or
+// that a store has failed. An error is that of the last attempt: an earlier one may have succeeded.
 type Cluster interface {
 	// Timestamp allocates a timestamp.
 	Timestamp(ctx context.Context) (uint64, error)
@@ -31,7 +32,7 @@ type Cluster interface {
 	// if there are several parts. The result is valid after an error, too: other parts may have locked their keys.
 	Prewrite(ctx context.Context, req txn.PrewriteRequest) (Prewritten, error)
 	// CommitPrimary takes all keys of a transaction, the primary first. It sends one request, which commits the primary and
-	// other keys of the primary's region. It returns the keys that are left. Error: also ErrUndetermined.
+	// other keys of the primary's region. It returns the keys that are left.
 	CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error)
 	Commit(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 	Rollback(ctx context.Context, keys [][]byte, startTS uint64) error

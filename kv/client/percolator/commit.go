@@ -127,7 +127,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // run commits the transaction. Afterwards outcome, commitTS and rest say what Finish has to do:
 //
 //   - committed: the error is nil. rest has the keys that are still locked, none after a one-phase commit.
-//   - unknown: the error wraps ErrUndetermined. Either CommitPrimary has returned that, or the prewrite of an async or one-phase
+//   - unknown: the error wraps ErrUndetermined. Either commitPrimary has returned that, or the prewrite of an async or one-phase
 //     commit has failed with an unanswered request. That request may still arrive and commit the transaction. Exception: if the
 //     prewrite's error is a refusal (isRefusal), the outcome is rolledBack.
 //   - rolledBack: any other error. rest has the keys that may be locked: all keys, if a prewrite is unanswered.
@@ -154,10 +154,9 @@ func (c *commit) run(ctx context.Context) error {
 	return c.commitPrimary(ctx)
 }
 
-// isRefusal reports whether a store has refused a prewrite for a reason that will not go away.
-func isRefusal(err error) bool {
-	return errors.As(err, new(*txn.WriteConflictError)) || errors.As(err, new(*txn.PessimisticLockNotFoundError))
-}
+// isRefusal reports whether a store has refused a prewrite for a reason that will not go away, so that a copy fails, too. A
+// lost pessimistic lock is no such reason: the other transaction may release the key unchanged.
+func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictError)) }
 
 // prewrite locks all keys with their new values; commit.request builds its requests. If a part meets locks of other
 // transactions, prewrite resolves them and repeats that part. Parts that have succeeded are not repeated. Even after an error,
@@ -245,14 +244,18 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 }
 
 // commitPrimary commits the primary, after all keys are prewritten. This is the instant at which the transaction commits. The
-// commit timestamp is a new one, so that it is above all reads that have missed the locks. After a CommitTSExpiredError it tries again, because
-// a reader has passed the locks at a later timestamp.
+// commit timestamp is a new one (commitTimestamp), so that it is above all reads that have missed the locks. After a
+// CommitTSExpiredError it tries again, with at least the error's MinCommitTS, because a reader has passed the locks.
+//
+// The cluster repeats a request whose response is lost, so an error may follow a success. Only a TxnLockNotFoundError proves that the
+// transaction is not committed. After any other error of CommitPrimary the outcome is unknown, and the result wraps both
+// ErrUndetermined and that error.
 //
 // All keys that the primary's request can reach are committed with it: see Cluster.CommitPrimary. Afterwards outcome, commitTS
 // and rest are set as in run.
 func (c *commit) commitPrimary(ctx context.Context) error {
 	for {
-		commitTS, err := c.Cluster.Timestamp(ctx)
+		commitTS, err := c.commitTimestamp(ctx)
 		if err != nil {
 			c.outcome = rolledBack
 			return err
@@ -264,11 +267,28 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 			c.outcome, c.commitTS, c.rest = committed, commitTS, rest
 			return nil
 		case errors.As(err, &expired):
+			c.minCommitTS = max(c.minCommitTS, expired.MinCommitTS)
 			continue
-		case !errors.Is(err, ErrUndetermined):
+		case errors.As(err, new(*txn.TxnLockNotFoundError)):
 			c.outcome = rolledBack
+			return err
 		}
-		return err
+		return fmt.Errorf("%w: %w", ErrUndetermined, err)
+	}
+}
+
+// commitTimestamp allocates a timestamp of at least minCommitTS. The first one is high enough, unless a client has read at a
+// timestamp of the future. Then it waits: a lock that was prewritten for an async commit can't be committed any lower.
+// Errors: those of the cluster.
+func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
+	for attempt := 0; ; attempt++ {
+		ts, err := c.Cluster.Timestamp(ctx)
+		if err != nil || ts >= c.minCommitTS {
+			return ts, err
+		}
+		if err := c.Cluster.Wait(ctx, attempt); err != nil {
+			return 0, fmt.Errorf("wait for timestamp %d, which a read of the future demands: %w", c.minCommitTS, err)
+		}
 	}
 }
 
@@ -295,6 +315,18 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	case c.outcome == committed:
 		return c.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
 	default:
-		return c.Cluster.Rollback(ctx, c.rest, c.TS)
+		return c.rollBack(ctx)
 	}
+}
+
+// rollBack rolls back the keys that may be locked. The primary goes first, because it decides: if it can't be rolled back, neither
+// may any other key.
+func (c *commit) rollBack(ctx context.Context) error {
+	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
+	if len(others) < len(c.rest) {
+		if err := c.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil || len(others) == 0 {
+			return err
+		}
+	}
+	return c.Cluster.Rollback(ctx, others, c.TS)
 }

@@ -17,7 +17,8 @@
 //
 //  1. All reads are at the start timestamp. Exceptions: the transaction sees its own writes, and for a key that it has locked it
 //     sees the value at the time of locking.
-//  2. The primary is committed after all keys are prewritten, and before any other key is committed.
+//  2. The primary is committed after all keys are prewritten, and before any other key is committed. It is also rolled back
+//     first.
 //  3. Commit returns nil only if the transaction is committed. It returns [ErrUndetermined] only if the outcome is unknown. After
 //     any other error the transaction is not committed and never will be.
 //  4. The keys of a transaction whose outcome is unknown are left alone: the next client that meets its locks decides.

@@ -72,6 +72,8 @@ func (r *Replica) notLeader() error {
 //   - engine.ErrUnknownCF: the batch touches engine.Meta, which belongs to the store;
 //   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error has the operation's Key.
 //
+// The last two don't apply to an operation that raises the safe point (Op.RaisesSafePoint).
+//
 // The result depends on the batch and the region only. A write is checked when it is proposed and again when it is applied.
 func checkBatch(batch *engine.Batch, reg *region.Region) error {
 	if batch.Size() > engine.MaxBatchSize-recordReserveBytes {
@@ -82,6 +84,9 @@ func checkBatch(batch *engine.Batch, reg *region.Region) error {
 		return err
 	}
 	for op := range batch.Ops() {
+		if op.RaisesSafePoint() {
+			continue
+		}
 		if op.CF == engine.Meta {
 			return fmt.Errorf("%w: %v is reserved for the store", engine.ErrUnknownCF, op.CF)
 		}

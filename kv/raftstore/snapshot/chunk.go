@@ -6,14 +6,15 @@
 //	                     1 header 0                         an encoded Header
 //	                     2 pairs  1, 2, ...                 column family u8, then pairs in ascending order of keys:
 //	                                                        key length, value length: uvarint; key, value
-//	                     3 end    the last                  pairs u64, bytes u64, crc64 u64
+//	                     3 end    the last                  pairs u64, bytes u64, crc64 u64; safe point u64, unless it is 0
 //
 // Integers of fixed width are little endian. length is the length of the body; crc32c covers everything before it. The
 // column families come in the order of snapshotCFs; a chunk contains at least one pair, all of the same column
 // family.
 //
 // The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a CRC-64 (ECMA). It is
-// not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C depends only on the length.
+// not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C depends only on the length. The safe point
+// is the sender's (engine.SafePoint): the pairs lack the versions that were collected up to there.
 //
 // Chunks contain their length, so a snapshot file is a concatenation of chunks.
 
@@ -78,11 +79,15 @@ func (t *totals) add(c Chunk, pairs int) {
 	t.sum = crc64.Update(t.sum, ecma, c)
 }
 
-// appendBody appends the body of the end chunk.
-func (t *totals) appendBody(b []byte) []byte {
+// appendEnd appends the body of the end chunk.
+func (t *totals) appendEnd(b []byte, safePoint uint64) []byte {
 	b = binary.LittleEndian.AppendUint64(b, t.pairs)
 	b = binary.LittleEndian.AppendUint64(b, t.bytes)
-	return binary.LittleEndian.AppendUint64(b, t.sum)
+	b = binary.LittleEndian.AppendUint64(b, t.sum)
+	if safePoint == 0 {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(b, safePoint)
 }
 
 // beginChunk starts a chunk in the memory of b. finishChunk fills in the length.

@@ -102,7 +102,8 @@ func (in *Installer) begin() error {
 	return err
 }
 
-// read returns the next chunk of the file after verifying it. It must not be called after the end.
+// read returns the next chunk of the file after verifying it. It must not be called after the end, at which it adds the
+// sender's safe point to in.records.
 func (in *Installer) read() (kind, []byte, error) {
 	chunk, err := readChunk(in.file)
 	if err == io.EOF {
@@ -117,6 +118,12 @@ func (in *Installer) read() (kind, []byte, error) {
 	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("read a snapshot file: %w", err)
+	}
+	if safePoint := in.verifier.safePoint; safePoint > 0 {
+		records := &engine.Batch{} // the caller's batch stays as it is
+		records.RaiseSafePoint(safePoint)
+		records.Append(in.records)
+		in.records = records
 	}
 	return k, body, nil
 }

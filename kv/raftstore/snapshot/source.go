@@ -37,7 +37,7 @@ func (s *Source) Header() Header { return s.header }
 
 // Next returns the next chunk, which the caller owns, and io.EOF after the last one. The first chunk is the header. The
 // pairs of the region's range follow, by column family (snapshotCFs) and key; each chunk contains as many pairs
-// as fit, and at least one. The last chunk is the end, with the totals of all chunks before it.
+// as fit, and at least one. The last chunk is the end, with the totals of all chunks before it and the safe point.
 //
 // Other errors: ErrTooLarge for a header beyond its limit, and those of the engine. After an error the stream can't
 // continue.
@@ -59,7 +59,11 @@ func (s *Source) Next() (Chunk, error) {
 		return nil, io.EOF
 	}
 	s.ended = true
-	s.chunk = s.totals.appendBody(beginChunk(s.chunk, kindEnd, s.totals.chunks))
+	safePoint, err := engine.SafePoint(s.snap)
+	if err != nil {
+		return nil, err
+	}
+	s.chunk = s.totals.appendEnd(beginChunk(s.chunk, kindEnd, s.totals.chunks), safePoint)
 	return s.finishChunk(0), nil
 }
 

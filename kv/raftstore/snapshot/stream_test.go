@@ -111,7 +111,7 @@ func FuzzStream(f *testing.F) {
 		complete, err := r.Accept(chunks[0])
 		for number := uint32(1); err == nil && !complete; number++ {
 			if len(script) < 2 {
-				complete, err = r.Accept(newChunk(kindEnd, number, r.verifier.totals.appendBody(nil)))
+				complete, err = r.Accept(newChunk(kindEnd, number, r.verifier.totals.appendEnd(nil, 0)))
 				continue
 			}
 			k, n := kind(script[0]), min(int(script[1]), len(script)-2)

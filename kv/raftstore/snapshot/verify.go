@@ -4,6 +4,7 @@ package snapshot
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -16,9 +17,10 @@ import (
 //	                    ▲   │
 //	                    └───┘ column families and keys ascend; keys are in the region's range
 type verifier struct {
-	totals   totals
-	header   Header
-	complete bool
+	totals    totals
+	header    Header
+	complete  bool
+	safePoint uint64 // of the end
 
 	family int    // index into snapshotCFs of the last chunk of pairs
 	last   []byte // the last key of that column family; empty if there was none
@@ -133,7 +135,10 @@ func (v *verifier) pair(last, key, value []byte) error {
 }
 
 func (v *verifier) end(body []byte) error {
-	if !bytes.Equal(body, v.totals.appendBody(nil)) {
+	if len(body) == endBytes+8 {
+		v.safePoint = binary.LittleEndian.Uint64(body[endBytes:])
+	}
+	if !bytes.Equal(body, v.totals.appendEnd(nil, v.safePoint)) {
 		return fmt.Errorf("%w: the totals don't match the stream", ErrCorrupt)
 	}
 	v.complete = true

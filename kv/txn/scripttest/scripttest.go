@@ -227,7 +227,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 func prewriteRequest(c command) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
 		StartTS: c.numbers[0], TTL: 1000, TxnSize: uint64(len(c.words)),
-		MinCommitTS: c.ts("min-commit"), ForUpdateTS: c.ts("for-update"),
+		MinCommitTS: c.ts("min-commit"), ForUpdateTS: c.ts("for-update"), Retry: c.has("retry"),
 		FastCommit: txn.FastCommit{
 			AsyncCommit: c.has("async"), OnePC: c.has("one-pc"), MaxReadTS: c.ts("max-read"), MaxCommitTS: c.ts("max-commit"),
 		},

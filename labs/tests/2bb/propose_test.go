@@ -5,6 +5,7 @@ package stage2bb_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -213,6 +214,7 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 		{"a put of the empty key", putOp(engine.Default, "", "1"), func(err error) bool { return errors.Is(err, engine.ErrEmptyKey) }},
 		{"a put in the column family meta", putOp(engine.Meta, "b", "1"), unknownCF},
 		{"a delete of a range in the column family meta", ownRange, unknownCF},
+		{"the operation that raises the safe point", raiseSafePointOp(), nil},
 		{"a put in an unknown column family", putOp(9, "b", "1"), unknownCF},
 		{"a put of a key above the limit", putOp(engine.Default, "b"+string(make([]byte, engine.MaxKeySize)), "1"), tooLarge},
 		{"a put of a value above the limit", value(engine.MaxValueSize + 1), tooLarge},
@@ -235,6 +237,12 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 				"the log ends at %d, and bb=%s", after, leader.Get("bb"))
 		}
 	}
+}
+
+func raiseSafePointOp() engine.Op {
+	var b engine.Batch
+	b.RaiseSafePoint(7)
+	return slices.Collect(b.Ops())[0]
 }
 
 func unknownCF(err error) bool { return errors.Is(err, engine.ErrUnknownCF) }

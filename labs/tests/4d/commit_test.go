@@ -3,6 +3,7 @@
 package stage4d_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -110,6 +111,37 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 		Commit returns`)
 }
 
+// Another client has read b at 3, before the scheduler has allocated that timestamp. So the lock of b can't be committed below 4.
+func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
+	r := newRecorder(t, later)
+	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
+		result := r.prewriteAll(req)
+		result.Parts[0].MinCommitTS, result.Parts[1].MinCommitTS = 0, 4
+		return result, nil
+	}
+	r.commitPrimary = func(commitTS uint64) error {
+		if commitTS < 6 {
+			return &txn.CommitTSExpiredError{MinCommitTS: 6}
+		}
+		return nil
+	}
+	r.requireNoError(r.write(percolator.AsyncCommit, "a", "b"))
+	r.requireCalls(`
+		timestamp 1
+		timestamp 2
+		prewrite a b, primary a
+		timestamp 3
+		wait
+		timestamp 4
+		commit the primary: a at 4
+		timestamp 5
+		wait
+		timestamp 6
+		commit the primary: a at 6
+		Commit returns
+		commit b at 6`)
+}
+
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -136,7 +168,8 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 		timestamp 1
 		prewrite a b, primary a
 		Commit returns
-		roll back a b`)
+		roll back a
+		roll back b`)
 }
 
 func TestRefusedCommitIsRolledBack(t *testing.T) {
@@ -150,7 +183,22 @@ func TestRefusedCommitIsRolledBack(t *testing.T) {
 		timestamp 2
 		commit the primary: a at 2
 		Commit returns
-		roll back a b`)
+		roll back a
+		roll back b`)
+}
+
+func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
+	r := newRecorder(t, cleansUp)
+	r.commitPrimary = func(uint64) error { return &txn.TxnLockNotFoundError{} }
+	r.failAt = 6
+	_ = r.write(percolator.TwoPhase, "a", "b")
+	r.requireCalls(`
+		timestamp 1
+		prewrite a b, primary a
+		timestamp 2
+		commit the primary: a at 2
+		Commit returns
+		roll back a`)
 }
 
 // requireUndetermined checks that the outcome is unknown, and that the client leaves the keys alone.
@@ -161,19 +209,24 @@ func (r *recorder) requireUndetermined(err error) {
 }
 
 func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
-	r := newRecorder(t, honest)
-	r.commitPrimary = func(uint64) error { return percolator.ErrUndetermined }
-	r.requireUndetermined(r.write(percolator.TwoPhase, "a", "b"))
+	// Each of these errors may be the answer to a repetition, after the first request has committed the primary.
+	for _, err := range []error{errCluster, context.DeadlineExceeded, &txn.TooOldError{}, percolator.ErrUndetermined} {
+		r := newRecorder(t, honest)
+		r.commitPrimary = func(uint64) error { return err }
+		r.requireUndetermined(r.write(percolator.TwoPhase, "a", "b"))
+	}
 }
 
 // The prewrite may have committed the transaction. A rollback could contradict what others have read.
 func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 	for _, mode := range []percolator.Mode{percolator.AsyncCommit, percolator.OnePhase} {
-		r := newRecorder(t, honest)
-		r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
-			return percolator.Prewritten{Unanswered: true}, errCluster
+		for _, err := range []error{errCluster, &txn.PessimisticLockNotFoundError{}} {
+			r := newRecorder(t, honest)
+			r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
+				return percolator.Prewritten{Unanswered: true}, err
+			}
+			r.requireUndetermined(r.write(mode, "a", "b"))
 		}
-		r.requireUndetermined(r.write(mode, "a", "b"))
 	}
 }
 
@@ -213,7 +266,8 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 		prewrite a b, primary a
 		timestamp 2
 		Commit returns
-		roll back a b`)
+		roll back a
+		roll back b`)
 }
 
 // The first attempt of the prewrite got no answer, and the retry was refused. So the first attempt can't have succeeded either.
@@ -230,7 +284,8 @@ func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 		timestamp 2
 		prewrite a b, primary a
 		Commit returns
-		roll back a b`)
+		roll back a
+		roll back b`)
 }
 
 func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {

@@ -88,7 +88,7 @@ func FormatBatch(b *engine.Batch) string {
 		}
 		switch {
 		case op.CF == engine.Meta && len(op.Key) > 0:
-			parts = append(parts, map[byte]string{'a': "applied position", 'r': "region record"}[op.Key[0]])
+			parts = append(parts, map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}[op.Key[0]])
 		case op.Kind == engine.OpPut:
 			parts = append(parts, fmt.Sprintf("%s%s=%s", family, formatBytes(op.Key), formatBytes(op.Value)))
 		case op.Kind == engine.OpDelete:

@@ -1,0 +1,134 @@
+// Garbage collection against transactions that are old, late or fast.
+
+package server
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/proto/kvrpcpb"
+)
+
+const tooOld = "GC life time is shorter than transaction duration"
+
+func (srv *testServer) collect(safePoint uint64) {
+	srv.t.Helper()
+	resp, err := srv.kv.KvGC(srv.ctx(), &kvrpcpb.GCRequest{SafePoint: safePoint})
+	require.NoError(srv.t, err)
+	require.Nil(srv.t, resp.GetError())
+}
+
+func (srv *testServer) get(ts uint64, key string) *kvrpcpb.GetResponse {
+	srv.t.Helper()
+	resp, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Key: []byte(key), Version: ts})
+	require.NoError(srv.t, err)
+	return resp
+}
+
+// twoVersions returns a server on which key a was committed at 15 by transaction 10, and at 25 by transaction 20.
+func twoVersions(t *testing.T) (*testServer, engineStorage) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	for _, ts := range []uint64{10, 20} {
+		srv.prewrite(ts, "a")
+		srv.commit(ts, ts+5, "a")
+	}
+	return srv, storage
+}
+
+func TestTransactionsBelowTheSafePointAreRefused(t *testing.T) {
+	srv, _ := twoVersions(t)
+	srv.server.SetSafePoint(30)
+	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
+	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
+	assert.Contains(t, srv.prewrite(29, "a").GetErrors()[0].GetAbort(), tooOld)
+	assert.Contains(t, (<-srv.lock(srv.ctx(), 29, "a", -1)).GetErrors()[0].GetAbort(), tooOld)
+}
+
+// A scheduler that was recovered says that the safe point is 0.
+func TestSafePointNeverGoesBack(t *testing.T) {
+	srv, _ := twoVersions(t)
+	srv.server.SetSafePoint(30)
+	srv.server.SetSafePoint(0)
+	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
+}
+
+// The second server is this store after a restart, or another replica. The scheduler has told it nothing.
+func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
+	first, storage := twoVersions(t)
+	first.collect(30)
+	srv := newTestServer(t, storage, Options{})
+	assert.Contains(t, srv.get(17, "a").GetError().GetAbort(), tooOld)
+	scan, err := srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Version: 17, Limit: 1})
+	require.NoError(t, err)
+	assert.Contains(t, scan.GetError().GetAbort(), tooOld)
+	batch, err := srv.kv.KvBatchGet(srv.ctx(), &kvrpcpb.BatchGetRequest{Version: 17, Keys: [][]byte{[]byte("a")}})
+	require.NoError(t, err)
+	assert.Contains(t, batch.GetError().GetAbort(), tooOld)
+	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
+}
+
+// The collection removes the rollback record of the primary, which is at the safe point.
+func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	_, err := srv.kv.KvBatchRollback(srv.ctx(), &kvrpcpb.BatchRollbackRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
+	require.NoError(t, err)
+	srv.server.SetSafePoint(10)
+	srv.collect(10)
+	for _, errs := range [][]*kvrpcpb.KeyError{srv.prewrite(10, "a").GetErrors(), (<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors()} {
+		require.Len(t, errs, 1)
+		assert.Contains(t, errs[0].GetAbort(), tooOld)
+	}
+	assert.Empty(t, srv.prewrite(11, "a").GetErrors())
+}
+
+// A client begins again after "retryable", and would then do its work twice.
+func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
+	srv, _ := twoVersions(t)
+	srv.collect(30)
+	assert.Contains(t, srv.commit(10, 15, "a").GetError().GetAbort(), tooOld)
+	assert.Nil(t, srv.commit(20, 25, "a").GetError(), "its record is still there")
+}
+
+// The transaction has locked its key after the collector's scan.
+func TestLockBelowTheSafePointCanBeCommitted(t *testing.T) {
+	srv, _ := twoVersions(t)
+	srv.prewrite(27, "b")
+	srv.collect(30)
+	assert.Nil(t, srv.commit(27, 35, "b").GetError())
+}
+
+func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv, _ := fastServer(t, storage)
+	_, err := srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 2000})
+	require.NoError(t, err)
+	async := onePhase(10, "a")
+	async.TryOnePc, async.UseAsyncCommit = false, true
+	resp, err := srv.kv.KvPrewrite(srv.ctx(), async)
+	require.NoError(t, err)
+	assert.Equal(t, uint64(2001), resp.GetMinCommitTs())
+}
+
+func TestScanOfLocksWaitsForAFastCommitInProgress(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	blocked := blockingStorage{storage, make(chan struct{}, 1), make(chan struct{})}
+	srv, _ := fastServer(t, blocked)
+	async := onePhase(10, "slow")
+	async.TryOnePc, async.UseAsyncCommit = false, true
+	go srv.kv.KvPrewrite(srv.ctx(), async)
+	<-blocked.waiting // it may commit at 1002
+	locks := make(chan int, 1)
+	go func() {
+		resp, _ := srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 2000})
+		locks <- len(resp.GetLocks())
+	}()
+	for range 20 { // time for a scan that doesn't wait
+		srv.get(2000, "other")
+	}
+	close(blocked.open)
+	assert.Equal(t, 1, <-locks)
+}

@@ -1,0 +1,175 @@
+// What a store decides about the timestamps of a command, before and after the command itself.
+//
+//	          safe point                        highest read
+//	──────────────┼──────────────────────────────────┼──────────────────────► timestamps
+//	  refused: the records may be collected             fast commits land here
+//
+// The server and the simulators call the same methods, in this order:
+//
+//	Timestamps.Observe ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
+
+package txn
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"tinykv/kv/engine"
+)
+
+// Access says how a command depends on timestamps. The zero value is for a command that belongs to no transaction.
+type Access struct {
+	// StartTS is the transaction that the command is about, or the timestamp of a read. Fast commits must land above it: a command
+	// may leave a rollback record there.
+	StartTS uint64
+
+	readTS uint64 // fast commits must land above it, too
+	needs  history
+}
+
+// history is the part of a key's history that a command can't do without.
+type history uint8
+
+const (
+	noHistory history = iota
+	versions          // that a read at StartTS sees: the safe point may be StartTS
+	records           // all from StartTS on, including the transaction's own rollback: the safe point must be below StartTS
+)
+
+// Reading is the access of Get, BatchGet and Scan at ts.
+func Reading(ts uint64) Access { return Access{StartTS: ts, needs: versions} }
+
+// ScanningLocks is the access of ScanLocks. The caller concludes that no other transaction will commit at or below maxTS, as a
+// reader does.
+func ScanningLocks(maxTS uint64) Access { return Access{StartTS: maxTS} }
+
+// Ending is the access of the commands that commit, roll back, unlock or prolong a transaction. They work below the safe point,
+// too, because locks must be resolved at any age.
+func Ending(startTS uint64) Access { return Access{StartTS: startTS} }
+
+// Access returns the access of Prewrite.
+func (req *PrewriteRequest) Access() Access { return Access{StartTS: req.StartTS, needs: records} }
+
+// Access returns the access of LockKeys, which reads at ForUpdateTS.
+func (req *LockRequest) Access() Access {
+	return Access{StartTS: req.StartTS, readTS: req.ForUpdateTS, needs: records}
+}
+
+// Access returns the access of CheckStatus, whose caller may read past the transaction's locks.
+func (req StatusRequest) Access() Access {
+	return Access{StartTS: req.StartTS, readTS: req.CallerStartTS}
+}
+
+// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. Its methods may be called from any
+// goroutine.
+type Timestamps struct {
+	maxReadTS atomic.Uint64 // see FastCommit
+	safePoint atomic.Uint64 // see SetSafePoint
+	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
+}
+
+// Leadership identifies a period in which a region keeps the same leader and the same range.
+type Leadership struct{ RegionID, Term, Version uint64 }
+
+// raise sets a timestamp to ts, unless it is higher already.
+func raise(v *atomic.Uint64, ts uint64) {
+	for before := v.Load(); ts > before && !v.CompareAndSwap(before, ts); {
+		before = v.Load()
+	}
+}
+
+// Observe keeps later fast commits above a command. Call it before the command takes its snapshot. A read at Latest has no effect.
+func (t *Timestamps) Observe(a Access) {
+	for _, ts := range [...]uint64{a.StartTS, a.readTS} {
+		if ts <= MaxTimestamp {
+			raise(&t.maxReadTS, ts)
+		}
+	}
+}
+
+// SetSafePoint passes on the scheduler's safe point, so that old transactions fail whether or not their keys had garbage. Safety
+// doesn't depend on it: Run finds the safe point of each collection in the data.
+func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
+
+// Run runs a command on snap and returns its batch, unless garbage collection may have removed records that the command needs.
+// Errors: TooOldError; those of the command and of the snapshot.
+func (t *Timestamps) Run(snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error)) (*engine.Batch, error) {
+	if err := t.checkSafePoint(snap, a); err != nil {
+		return nil, err
+	}
+	batch, err := command(snap)
+	if err != nil && errors.As(err, new(*TxnLockNotFoundError)) {
+		// The client takes this error as the proof of a rollback. It is none if the commit record may have been collected.
+		if tooOld := t.checkSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
+			return nil, tooOld
+		}
+	}
+	return batch, err
+}
+
+func (t *Timestamps) checkSafePoint(snap engine.Snapshot, a Access) error {
+	if a.needs == noHistory {
+		return nil
+	}
+	collected, err := engine.SafePoint(snap)
+	if err != nil {
+		return err
+	}
+	safePoint := max(collected, t.safePoint.Load())
+	if a.StartTS < safePoint || a.needs == records && a.StartTS == safePoint && safePoint > 0 {
+		return &TooOldError{StartTS: a.StartTS, SafePoint: safePoint}
+	}
+	return nil
+}
+
+// maxFastCommitMillis is how far above its start a transaction may commit fast, if its client sets no limit. It bounds the harm of
+// a client that reads at a timestamp of the future: transactions then need two phases.
+const maxFastCommitMillis = 60_000
+
+// Prewrite sets req.MaxReadTS and calls prewrite, which calls the function Prewrite on a snapshot that was taken in leadership l.
+//
+// allocate returns a timestamp of the scheduler. If it is nil or fails, new locks need two phases, but a repeated prewrite still
+// gets the timestamp of the first one. Errors, after which the batch must not be written: those of prewrite, and rarely that of
+// allocate.
+func (t *Timestamps) Prewrite(
+	req PrewriteRequest, l Leadership, allocate func() (uint64, error), prewrite func(PrewriteRequest) (Prewritten, *engine.Batch, error),
+) (Prewritten, *engine.Batch, error) {
+	if req.AsyncCommit || req.OnePC {
+		if req.MaxCommitTS == 0 {
+			req.MaxCommitTS = req.StartTS + maxFastCommitMillis<<18
+		}
+		if !t.coverEarlierLeaders(l, allocate) {
+			req.MaxCommitTS = 1 // below every commit timestamp
+		}
+		req.MaxReadTS = t.maxReadTS.Load()
+	}
+	result, batch, err := prewrite(req)
+	if err == nil && result.aboveUnseen && allocate != nil {
+		// That record may be of a fast commit, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
+		// this transaction could commit there, too.
+		if _, err := allocate(); err != nil {
+			return Prewritten{}, nil, fmt.Errorf("allocate a timestamp for transaction %d: %w", req.StartTS, err)
+		}
+	}
+	return result, batch, err
+}
+
+// coverEarlierLeaders reports whether maxReadTS covers the reads that earlier leaders of a region have served. The scheduler
+// allocated their timestamps before this peer was elected, so one new timestamp covers them all.
+func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, error)) bool {
+	if covered, _ := t.covered.Load(l.RegionID); covered == l {
+		return true
+	}
+	if allocate == nil {
+		return false
+	}
+	ts, err := allocate()
+	if err != nil {
+		return false
+	}
+	raise(&t.maxReadTS, ts)
+	t.covered.Store(l.RegionID, l)
+	return true
+}
