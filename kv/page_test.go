@@ -5,6 +5,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 	"testing"
@@ -18,18 +19,65 @@ import (
 
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
 
-func TestPageRunsCommandsOnTheCluster(t *testing.T) {
-	t.Parallel() // it mostly waits
-	b := browser.Start(t)
+var picture = flag.String("picture", "", "save the README's screenshot as `PREFIX`-light.png and PREFIX-dark.png")
+
+// playInBrowser starts kv play and a browser. open opens the page, and returns when it shows that many regions, each with a leader and
+// three replicas.
+func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions int)) {
+	b = browser.Start(t)
 	c := newCommand(t, "play")
 	c.startOnTerminal()
 	url := pageURL.FindStringSubmatch(c.out.String())
 	require.NotNil(t, url, c.out.String())
-	// open returns when all regions have a leader and three replicas that vote.
-	open := func(width, regions int) {
+	return b, func(width, regions int) {
 		b.Open(url[1], width, 800)
 		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader && r.peers.length === 3)`, regions))
 	}
+}
+
+func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
+	t.Parallel() // it mostly waits
+	b, open := playInBrowser(t)
+	open(1280, 1)
+	b.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)
+	b.Screenshot("start")
+	for regions := 2; regions <= 3; regions++ {
+		b.Press("s")
+		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
+	}
+	b.Click(`.region:nth-child(2) .cell[aria-label$="follower"]`)
+	b.Press("t") // transfer
+	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
+	b.Click("#writing")
+	b.Click(`.region.selected .cell[aria-label$="follower"]`)
+	const follower = `state.regions.find((r) => r.id === selected.region).peers.find((p) => p.store === selected.store).raft`
+	b.Await(follower + `.applied > 20`)
+
+	b.Press("k")
+	b.Await(`parseInt(document.querySelector(".member.selected .note").textContent) >= 12`) // "12 behind"
+	b.Await(`/^store \d+ killed; every region still has a majority$/.test($("summary").textContent)`)
+	if *picture != "" {
+		b.Save(*picture)
+	}
+	for _, width := range []int{390, 1280} {
+		b.Resize(width, 800)
+		b.Screenshot(fmt.Sprint("behind-", width))
+	}
+	var committed int
+	b.Eval(`Math.max(...state.regions.find((r) => r.id === selected.region).peers.map((p) => p.raft.committed))`, &committed)
+
+	b.Press("r")
+	b.Await(fmt.Sprintf(`%s.applied >= %d`, follower, committed))
+	b.Await(`$("summary").textContent === "3 stores, 3 regions, all healthy"`)
+
+	b.Press("c")
+	b.Await(`document.querySelector(".member.selected .role").textContent === "pre-candidate"`)
+	b.Screenshot("cut-off")
+}
+
+func TestPageRunsCommandsOnTheCluster(t *testing.T) {
+	t.Parallel() // it mostly waits
+	b, open := playInBrowser(t)
 	for i, width := range []int{390, 1280} {
 		open(width, i+1)
 		var pageWidth int

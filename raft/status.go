@@ -60,6 +60,9 @@ func (rn *RawNode) Term() uint64 { return rn.r.term }
 // Lead returns the leader of the current term, or None if this node knows none.
 func (rn *RawNode) Lead() uint64 { return rn.r.lead }
 
+// State returns the role of this node.
+func (rn *RawNode) State() StateType { return rn.r.role }
+
 // IsLeader reports whether this node is the leader.
 func (rn *RawNode) IsLeader() bool { return rn.r.role == StateLeader }
 

@@ -45,6 +45,9 @@ func Start(t testing.TB) *Browser {
 		t.Skip("needs Chromium: install the package chromium")
 	}
 	failOnError := func(event any) {
+		if t.Context().Err() != nil {
+			return // the test has ended, and its servers are stopping
+		}
 		call, _ := event.(*runtime.EventConsoleAPICalled)
 		added, _ := event.(*log.EventEntryAdded)
 		if _, thrown := event.(*runtime.EventExceptionThrown); thrown || call != nil && call.Type == "error" || added != nil && added.Entry.Level == "error" {
@@ -54,7 +57,7 @@ func Start(t testing.TB) *Browser {
 	}
 	// chromedp turns the sandbox off only for root, whom Chromium refuses otherwise.
 	tab, cancel := chromedp.NewContext(context.Background(), chromedp.WithListener(failOnError),
-		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU))
+		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU, chromedp.Flag("hide-scrollbars", true)))
 	t.Cleanup(cancel)
 	require.NoError(t, chromedp.Do(tab)) // the first action starts Chromium, which lives as long as that action's context
 	return &Browser{t, tab}
@@ -72,7 +75,14 @@ func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 // Open opens a page in a window of this size in CSS pixels, and returns when the page has loaded.
 func (b *Browser) Open(url string, width, height int) {
 	b.t.Helper()
-	run(b, url, chromedp.Steps(chromedp.EmulateViewport(int64(width), int64(height)), chromedp.Navigate(url)))
+	b.Resize(width, height)
+	run(b, url, chromedp.Navigate(url))
+}
+
+// Resize changes the size of the window.
+func (b *Browser) Resize(width, height int) {
+	b.t.Helper()
+	run(b, "resize", chromedp.EmulateViewport(int64(width), int64(height)))
 }
 
 // Eval evaluates JavaScript in the page, and decodes its value into result.

@@ -19,6 +19,7 @@ import (
 	"tinykv/kv/node/standalone"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
+	"tinykv/raft"
 	"tinykv/scheduler/client"
 	scheduler "tinykv/scheduler/node"
 )
@@ -58,7 +59,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	n.registry.MustRegister(metrics.collectors()...)
 	n.registry.MustRegister(diskMetrics{dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": db}})
 	s := standalone.New(db, standalone.Options{ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote})
-	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1}
+	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1, State: raft.StateLeader}
 	return &standaloneStore{Storage: s, data: db, view: view}, nil
 }
 

@@ -33,7 +33,7 @@ func (n *Node) status(s storage) (admin.Status, error) {
 	for _, v := range s.Views() {
 		r := admin.RegionStatus{
 			ID: v.Region.ID, Peer: v.Peer.ID, LeaderStore: v.Leader.StoreID, Term: v.Term, Applied: v.Applied.Index,
-			Truncated: v.Truncated.Index, Last: v.Last, Installing: v.Installing,
+			Truncated: v.Truncated.Index, Last: v.Last, Installing: v.Installing, Role: v.State.String(), Committed: v.Committed,
 		}
 		for _, p := range v.Region.Peers {
 			if slices.Contains(v.Learners, p.ID) {

@@ -50,8 +50,8 @@ func (r *Replica) view() View {
 		lease = 0
 	}
 	return View{
-		Region: r.region, Peer: r.peer, Leader: r.peers.get(r.node.Lead()), Term: r.node.Term(),
-		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(),
+		Region: r.region, Peer: r.peer, Leader: r.peers.get(r.node.Lead()), Term: r.node.Term(), State: r.node.State(),
+		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(), Committed: r.node.HardState().Commit,
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
 		Down: r.followers.down, Pending: r.pendingPeers(),
 		Leaderless: r.Leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
@@ -76,9 +76,9 @@ func (r *Replica) leaseUntil() time.Duration {
 	return r.tickedAt + time.Duration(ticks)*r.cfg.TickInterval
 }
 
-// sameView reports whether two views are equal, except for Last. Regions with equal epochs are equal.
+// sameView reports whether two views are equal, except for Last and Committed. Regions with equal epochs are equal.
 func sameView(a, b *View) bool {
-	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term &&
+	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term && a.State == b.State &&
 		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
 		a.Leaderless == b.Leaderless && slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)

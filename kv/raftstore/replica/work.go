@@ -85,6 +85,7 @@ type View struct {
 	Peer   region.Peer
 	Leader region.Peer // zero if unknown
 	Term   uint64
+	State  raft.StateType // the peer's role in its term
 
 	// Learners are the ids of the region's peers without a vote.
 	Learners []uint64
@@ -100,6 +101,7 @@ type View struct {
 	Applied   raftlog.Position // of the data store
 	Truncated raftlog.Position // the entry before the first one in the log
 	Last      uint64           // the index of the last entry in the log
+	Committed uint64           // the commit index
 	Installs  uint64           // grows before a snapshot replaces keys of the peer, and before the peer gives up keys
 
 	// Installing : a snapshot is replacing the data. The peer serves nothing.

@@ -37,6 +37,8 @@ type RegionStatus struct {
 	Learners    []uint64 `json:"learners,omitempty"` // stores whose replica gets a vote when it has the data
 	LeaderStore uint64   `json:"leader_store"`       // 0: unknown
 	Term        uint64   `json:"term"`
+	Role        string   `json:"role"` // leader, follower, pre-candidate or candidate
+	Committed   uint64   `json:"committed"`
 	Applied     uint64   `json:"applied"`
 	Truncated   uint64   `json:"truncated"` // the log begins after this index
 	Last        uint64   `json:"last"`

@@ -1,5 +1,5 @@
-// Package page shows a running cluster in a browser: its stores, its regions along the key space, what changes and why. Each button
-// runs a command of the shell, and shows it.
+// Package page shows a running cluster in a browser: its stores, its regions along the key space, the Raft logs of one region,
+// what changes and why. Each button runs a command of the shell, and shows it.
 //
 //	GET  /         the page: index.html, style.css, script.js, all embedded
 //	GET  /events   the state as JSON whenever it changes, as server-sent events ◄── stores and scheduler

@@ -10,8 +10,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
+	"tinykv/doc/style"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/play"
 	scheduler "tinykv/scheduler/client"
@@ -57,6 +59,9 @@ type Config struct {
 func New(cfg Config) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
+	mux.HandleFunc("GET /base.css", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "base.css", time.Time{}, strings.NewReader(style.CSS))
+	})
 	mux.HandleFunc("GET /events", cfg.events)
 	mux.HandleFunc("POST /run", cfg.run)
 	return protect(mux)
@@ -111,6 +116,7 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 		cancel()
 		state := newState(api, cfg.Cluster.List(r.Context()), regions)
 		state.markDrained(stores)
+		state.remember(last)
 		m := message{State: state}
 		m.Events, shown = reasons(cfg.Cluster.Operators(), shown)
 		if encoded, _ := json.Marshal(state); !bytes.Equal(encoded, sent) || len(m.Events) > 0 {

@@ -45,6 +45,7 @@ function list(parent, items, create, update) {
 }
 
 const works = (store) => store.state === "alive" && !store.cut;
+const trouble = (store) => store.state !== "alive" ? store.state.split(":")[0] : store.cut ? "cut off" : "";
 const runs = (store) => ["alive", "paused", "does not answer"].includes(store.state);
 const drainState = (store) => state.regions.some((r) => r.peers.some((p) => p.store === store.id)) ? "draining" : "drained";
 const count = (n, what) => `${n} ${what}${n === 1 ? "" : "s"}`;
@@ -53,6 +54,19 @@ function size(bytes) {
   const units = ["bytes", "KiB", "MiB", "GiB"];
   const unit = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${(bytes / 1024 ** unit).toFixed(unit ? 1 : 0)} ${units[unit]}`;
+}
+
+// drawSummary says which stores are in trouble, and what that means for clients.
+function drawSummary() {
+  const { stores, regions } = state;
+  const faults = Object.entries(Object.groupBy(stores.filter(trouble), trouble))
+    .map(([what, some]) => `${some.length > 1 ? "stores" : "store"} ${some.map((s) => s.id).join(", ")} ${what}`);
+  const idle = regions.filter((r) => !r.leader || !r.quorum).length;
+  const service = idle ? `${idle} of ${count(regions.length, "region")} out of service`
+    : !faults.length ? `${count(regions.length, "region")}, all healthy`
+    : regions.length > 1 ? "every region still has a majority" : "the region still has a majority";
+  setText($("summary"), faults.length ? `${faults.join(", ")}; ${service}` : `${count(stores.length, "store")}, ${service}`);
+  $("summary").classList.toggle("broken", idle + faults.length > 0);
 }
 
 // ---- The map ----
@@ -67,11 +81,6 @@ function draw() {
   if (!stores.some((s) => s.id === selected.store)) selected.store = stores[0]?.id;
   if (!regions.some((r) => r.id === selected.region)) selected.region = regions[0]?.id;
 
-  const idle = regions.filter((r) => !r.leader || !r.quorum).length;
-  setText($("summary"), `${count(stores.length, "store")}, ${count(regions.length, "region")}, ` +
-    (idle ? `${idle} out of service` : "all in service"));
-  $("summary").classList.toggle("broken", idle > 0);
-
   list($("lanes"), stores, () => make("div", "lane"), (lane, s) => {
     lane.classList.toggle("stopped", s.state !== "alive");
     lane.classList.toggle("cut", s.cut);
@@ -81,16 +90,17 @@ function draw() {
     head.role = "columnheader";
     const name = make("b"), note = make("small");
     name.append(make("span", "", "store "), s.id);
-    note.append(make("span", "", "leads "), make("i"));
+    note.append(make("span", "", "leads "), make("i"), make("span"));
     head.append(name, note);
     head.onclick = () => select(selected.region, s.id);
     return head;
   }, (head, s) => {
     const leads = regions.filter((r) => r.leader === s.id).length;
     head.classList.toggle("broken", !works(s));
-    const [prefix, note] = head.lastChild.children;
-    prefix.hidden = !works(s) || s.drain;
-    setText(note, s.state !== "alive" ? s.state : s.cut ? "cut off" : s.drain ? drainState(s) : String(leads));
+    const [prefix, note, suffix] = head.lastChild.children;
+    prefix.hidden = suffix.hidden = !works(s) || s.drain;
+    setText(note, trouble(s) || (s.drain ? drainState(s) : String(leads)));
+    setText(suffix, leads === 1 ? " region" : " regions");
   });
   list($("regions"), regions, createRegion, updateRegion);
 }
@@ -133,7 +143,7 @@ function updateRegion(row, r) {
       cell.onclick = () => select(r.id, id);
       cells.insertBefore(cell, leader);
     }
-    const role = !peer ? "no replica" : r.leader === id ? "leader" : peer.learner ? "receives the data" : "follower";
+    const role = !peer ? "no replica" : r.leader === id ? "leader" : peer.learner ? "learner" : "follower";
     cell.ariaLabel = `region ${r.id}, store ${id}: ${role}`;
     const here = r.id === selected.region && id === selected.store;
     cell.tabIndex = here ? 0 : -1;
@@ -150,6 +160,68 @@ function select(region, store, focus = true) {
   render();
   if (focus) document.querySelector(".cell[tabindex='0']")?.focus();
 }
+
+// ---- Raft ----
+
+// drawRaft draws the logs of the selected region on one axis, which shows the newest entries and reaches back to the slowest replica.
+function drawRaft() {
+  const r = state.regions.find((r) => r.id === selected.region);
+  const logs = r?.peers.map((p) => p.raft).filter(Boolean) ?? [];
+  $("raft").hidden = logs.length === 0; // a standalone store has no log
+  if ($("raft").hidden) return;
+  setText($("raft-title"), `Raft in region ${r.id}`);
+  $("writing").disabled = !r.counter;
+
+  const newest = Math.max(...logs.map((log) => log.appended)), slowest = Math.min(...logs.map((log) => log.applied));
+  let step = 5; // entries between two labels
+  while (newest - slowest > 4 * step) step *= 2;
+  const from = Math.max(0, Math.ceil((newest + 1) / step) - 6) * step;
+  const cells = Array.from({ length: 30 }, (_, i) => from + i * step / 5 + 1); // the first entry of each; a long axis has several in a cell
+  $("axis").replaceChildren(...[1, 2, 3, 4, 5, 6].map((i) => make("span", "", from + i * step)));
+
+  list($("members"), r.peers.map((p) => ({ ...p, id: p.store })), ({ id }) => {
+    const member = make("div", "member"), log = make("div", "entries");
+    log.append(...cells.map(() => make("i")));
+    member.append(make("b", "", `store ${id}`), make("span", "role"), make("span", "term"), make("span", "note"), make("span", "indexes"), log);
+    member.onclick = () => select(selected.region, id, false);
+    return member;
+  }, (member, { id, learner, raft }) => {
+    const store = state.stores.find((s) => s.id === id) ?? { state: "alive" }, silent = store.state !== "alive";
+    const [, role, term, note, indexes, log] = member.children;
+    const behind = raft ? Math.max(...logs.map((log) => log.committed)) - raft.appended : 0;
+    member.classList.toggle("selected", id === selected.store);
+    member.classList.toggle("silent", silent);
+    setText(role, silent ? trouble(store) : learner ? "learner" : raft?.role ?? "no report");
+    role.dataset.role = role.textContent;
+    setText(term, raft ? `term ${raft.term}` : "");
+    // Stores report at slightly different times, so a replica that works may seem to be an entry or two behind.
+    setText(note, raft?.installing ? "installs a snapshot"
+      : [!silent && trouble(store), behind > (works(store) ? 2 : 0) && `${behind} behind`].filter(Boolean).join(", "));
+    setText(indexes, raft ? `applied ${raft.applied} · committed ${raft.committed} · appended ${raft.appended}` : "");
+    cells.forEach((index, i) => {
+      log.children[i].className = ["compacted", "applied", "committed", "appended"].find((kind) => index <= raft?.[kind]) ?? "";
+    });
+  });
+}
+
+const writePause = 250; // ms between two puts: slow enough to follow
+let written = 0, writer = false;
+
+// While the switch is on, one put after the other goes to the selected region. Only the first put, and the first error in a row, get
+// into the log.
+$("writing").onchange = async () => {
+  if (writer) return;
+  writer = true;
+  for (let first = true, failed = false; $("writing").checked; first = false) {
+    const key = state.regions.find((r) => r.id === selected.region)?.counter, line = `put ${key} ${++written}`;
+    if (key && first) log("command", `${line}, and so on`);
+    const { error } = key ? await send(line) : {};
+    if (error && !failed) log("command", line).append(make("div", "error", error));
+    failed = Boolean(error);
+    await new Promise((wake) => setTimeout(wake, writePause));
+  }
+  writer = false;
+};
 
 // ---- Commands ----
 
@@ -179,8 +251,8 @@ function regionCommands(r, s) {
     { key: "s", name: "Split", line: `split ${r.split}`, why: !r.split && "no key inside" },
     { key: "g", name: "Merge", line: `merge ${r.id} ${neighbour?.id}`, why: !neighbour && "no other region" },
     { key: "t", name: "Lead here", line: `transfer ${r.id} ${s.id}`,
-      why: r.leader === s.id ? "is leader" : !has && "has no replica" },
-    { key: "m", name: "Move here", line: `move ${r.id} ${from} ${s.id}`, why: has && "has replica" },
+      why: r.leader === s.id ? "is leader" : !has ? "has no replica" : !works(s) && "unreachable" },
+    { key: "m", name: "Move here", line: `move ${r.id} ${from} ${s.id}`, why: has ? "has replica" : !works(s) && "unreachable" },
   ];
 }
 
@@ -216,18 +288,23 @@ function drawCommands() {
   }
 }
 
-async function run(line) {
-  const entry = log("command", line);
+// send runs a line of the shell, and returns its output and its error.
+async function send(line) {
   try {
     const response = await fetch("run", {
       method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ command: line }),
     });
-    const { output, error } = await response.json();
-    if (output.trim()) entry.append(make("pre", "", output.trimEnd()));
-    if (error) entry.append(make("div", "error", error));
+    return await response.json();
   } catch {
-    entry.append(make("div", "error", "the cluster does not respond: has make play ended?"));
+    return { output: "", error: "the cluster does not respond: has make play ended?" };
   }
+}
+
+async function run(line) {
+  const entry = log("command", line);
+  const { output, error } = await send(line);
+  if (output.trim()) entry.append(make("pre", "", output.trimEnd()));
+  if (error) entry.append(make("div", "error", error));
   $("log").scrollTop = $("log").scrollHeight;
 }
 
@@ -260,7 +337,7 @@ document.addEventListener("keydown", (event) => {
   } else if (event.key === "/") {
     $("line").focus();
   } else {
-    const button = document.querySelector(`.commands button[data-key="${CSS.escape(event.key)}"]`);
+    const button = document.querySelector(`[data-key="${CSS.escape(event.key)}"]`);
     if (!button) return;
     button.click();
   }
@@ -291,6 +368,8 @@ $("line").addEventListener("keydown", (event) => {
 
 function render() {
   draw();
+  drawSummary();
+  drawRaft();
   drawCommands();
 }
 

@@ -31,14 +31,15 @@ type Store struct {
 
 // Region is a region. Its keys are in the form that the shell reads; "" is the start or the end of the key space.
 type Region struct {
-	ID     uint64 `json:"id"`
-	Start  string `json:"start"`
-	End    string `json:"end"`
-	Split  string `json:"split"`  // a key in the middle; "" if there is none
-	Leader uint64 `json:"leader"` // the store that leads; 0: none does
-	Peers  []Peer `json:"peers"`  // by store
-	Size   uint64 `json:"size"`   // bytes, an estimate of the leader
-	Quorum bool   `json:"quorum"` // a majority of the voters respond and reach each other
+	ID      uint64 `json:"id"`
+	Start   string `json:"start"`
+	End     string `json:"end"`
+	Split   string `json:"split"`   // a key in the middle; "" if there is none
+	Counter string `json:"counter"` // a key of the region that people are unlikely to use, for the page's own writes; "" if there is none
+	Leader  uint64 `json:"leader"`  // the store that leads; 0: none does
+	Peers   []Peer `json:"peers"`   // by store
+	Size    uint64 `json:"size"`    // bytes, an estimate of the leader
+	Quorum  bool   `json:"quorum"`  // a majority of the voters respond and reach each other
 
 	keys region.Range
 }
@@ -46,7 +47,27 @@ type Region struct {
 // Peer is a replica of a region.
 type Peer struct {
 	Store   uint64 `json:"store"`
-	Learner bool   `json:"learner"` // it has no vote, because it still receives the data
+	Learner bool   `json:"learner"`       // it has no vote, because it still receives the data
+	Raft    Raft   `json:"raft,omitzero"` // zero: the store has not reported this replica, or is standalone
+}
+
+// Raft is the state of a replica in its Raft group. Each index is that of the last entry of its kind.
+type Raft struct {
+	Role       string `json:"role"` // of admin.RegionStatus
+	Term       uint64 `json:"term"`
+	Compacted  uint64 `json:"compacted"`
+	Applied    uint64 `json:"applied"`
+	Committed  uint64 `json:"committed"`
+	Appended   uint64 `json:"appended"`
+	Installing bool   `json:"installing"` // a snapshot
+}
+
+func raftOf(r admin.RegionStatus) Raft {
+	if r.Committed == 0 {
+		return Raft{}
+	}
+	return Raft{Role: r.Role, Term: r.Term, Compacted: r.Truncated, Applied: r.Applied, Committed: r.Committed, Appended: r.Last,
+		Installing: r.Installing}
 }
 
 // newState combines what the scheduler knows of the regions with what the stores say of their replicas. Only the stores know at once
@@ -71,10 +92,13 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 		report := reports[[2]uint64{leader, info.Region.ID}]
 		r := Region{ID: info.Region.ID, Start: keyText(keys.Start), End: keyText(keys.End), Split: keyText(middle(keys)), Leader: leader,
 			Size: report.Size, Peers: []Peer{}, keys: keys}
+		if key := middle(keys); key != nil {
+			r.Counter = keyText(append(key, ".counter"...))
+		}
 		voters, responding := 0, 0
 		for _, p := range info.Region.Peers {
 			learner := slices.Contains(report.Learners, p.StoreID)
-			r.Peers = append(r.Peers, Peer{Store: p.StoreID, Learner: learner})
+			r.Peers = append(r.Peers, Peer{Store: p.StoreID, Learner: learner, Raft: raftOf(reports[[2]uint64{p.StoreID, r.ID}])})
 			if !learner {
 				voters++
 			}
@@ -95,6 +119,23 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 		s.Stores[i].Drain = slices.ContainsFunc(stores, func(info scheduler.StoreInfo) bool {
 			return info.Store.ID == s.Stores[i].ID && info.Store.State == scheduler.Offline
 		})
+	}
+}
+
+// remember gives the replicas of stores that don't answer the Raft state that they had before. So one sees them fall behind.
+func (s State) remember(before State) {
+	known := map[[2]uint64]Raft{} // by store and region
+	for _, r := range before.Regions {
+		for _, p := range r.Peers {
+			known[[2]uint64{p.Store, r.ID}] = p.Raft
+		}
+	}
+	for _, r := range s.Regions {
+		for i, p := range r.Peers {
+			if p.Raft == (Raft{}) {
+				r.Peers[i].Raft = known[[2]uint64{p.Store, r.ID}]
+			}
+		}
 	}
 }
 

@@ -66,6 +66,20 @@ func TestLearnerHasNoVote(t *testing.T) {
 	assert.True(t, r.Quorum)
 }
 
+func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {
+	replica := func(id, last uint64) play.Store {
+		s := store(id)
+		s.Status.Regions = []admin.RegionStatus{{ID: 7, Role: "follower", Term: 5, Truncated: 2, Applied: 3, Committed: 4, Last: last}}
+		return s
+	}
+	regions := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}
+	before := newState(scheduler.RawAPI, []play.Store{replica(1, 6), replica(2, 6)}, regions)
+	after := newState(scheduler.RawAPI, []play.Store{replica(1, 9), {ID: 2, State: "killed"}}, regions)
+	after.remember(before)
+	assert.Equal(t, uint64(9), after.Regions[0].Peers[0].Raft.Appended)
+	assert.Equal(t, Raft{Role: "follower", Term: 5, Compacted: 2, Applied: 3, Committed: 4, Appended: 6}, after.Regions[0].Peers[1].Raft)
+}
+
 func TestSplitKeyLiesInTheMiddle(t *testing.T) {
 	for _, x := range []struct{ start, end, want string }{
 		{"", "", "n"},
@@ -85,6 +99,7 @@ func TestSplitKeyLiesInTheMiddle(t *testing.T) {
 		assert.Equal(t, x.want, string(key), "%v", keys)
 		if key != nil {
 			assert.True(t, keys.Contains(key), "%v", keys)
+			assert.True(t, keys.Contains(append(key, "\xff\xff"...)), "%v: the counter's key begins with the split key", keys)
 			assert.NotEqual(t, x.start, string(key))
 		}
 	}
