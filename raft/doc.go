@@ -34,6 +34,8 @@
 //		}
 //	}
 //
+// The examples run this loop: for a single node, and for a group of three.
+//
 // # What must be durable before what is sent
 //
 // After a crash a node knows only what was durable. It must still keep every promise that it made to other nodes. That

@@ -13,21 +13,15 @@ func Example() {
 	disk := raft.NewMemoryStorage()
 	disk.Bootstrap(raft.ConfState{Voters: []uint64{1}})
 	node, err := raft.NewRawNode(raft.Config{ID: 1, Storage: disk, Rand: rand.New(rand.NewPCG(1, 2))})
-	if err != nil {
-		panic(err)
-	}
+	check(err)
 	work := func() {
 		for node.HasReady() {
 			rd, err := node.Ready()
-			if err != nil {
-				panic(err)
-			}
+			check(err)
 			if !rd.HardState.IsEmpty() { // a server writes and syncs it together with the entries
 				disk.SetHardState(rd.HardState)
 			}
-			if err := disk.Append(rd.Entries); err != nil {
-				panic(err)
-			}
+			check(disk.Append(rd.Entries))
 			for _, e := range rd.CommittedEntries {
 				fmt.Printf("apply %d of term %d: %q\n", e.Index, e.Term, e.Data)
 			}
@@ -41,16 +35,72 @@ func Example() {
 		node.Tick()
 		work()
 	}
-	if err := node.Propose([]byte("x=1")); err != nil {
-		panic(err)
-	}
+	check(node.Propose([]byte("x=1")))
 	work()
-	if err := node.ReadIndex(7); err != nil {
-		panic(err)
-	}
+	check(node.ReadIndex(7))
 	work()
 	// Output:
 	// apply 2 of term 2: ""
 	// apply 3 of term 2: "x=1"
 	// read 7 may be served at 3
+}
+
+// Three nodes elect a leader and replicate a command. The loop keeps the order that the package's page requires.
+func Example_group() {
+	ids := []uint64{1, 2, 3}
+	nodes, disks := map[uint64]*raft.RawNode{}, map[uint64]*raft.MemoryStorage{}
+	for _, id := range ids {
+		disks[id] = raft.NewMemoryStorage()
+		disks[id].Bootstrap(raft.ConfState{Voters: ids})
+		node, err := raft.NewRawNode(raft.Config{ID: id, Storage: disks[id], Rand: rand.New(rand.NewPCG(id, 0))})
+		check(err)
+		nodes[id] = node
+	}
+	var network []raft.Message
+	handleReady := func(id uint64) {
+		for node := nodes[id]; node.HasReady(); node.Advance() {
+			rd, err := node.Ready()
+			check(err)
+			network = append(network, rd.Immediate()...)
+			if !rd.HardState.IsEmpty() {
+				disks[id].SetHardState(rd.HardState)
+			}
+			check(disks[id].Append(rd.Entries))
+			network = append(network, rd.Deferred()...) // votes and acknowledgements: only after the write
+			for _, e := range rd.CommittedEntries {
+				if len(e.Data) > 0 {
+					fmt.Printf("node %d applies %s\n", id, e.Data)
+				}
+			}
+		}
+	}
+	// run lets node 1 act, and delivers messages until none is left.
+	run := func() {
+		for handleReady(1); len(network) > 0; network = network[1:] {
+			m := network[0]
+			check(nodes[m.To].Step(m))
+			handleReady(m.To)
+		}
+	}
+
+	check(nodes[1].Campaign())
+	run()
+	check(nodes[1].Propose([]byte("x=1")))
+	run()
+	fmt.Println("the followers learn of the commit with the next heartbeat")
+	for range 5 {
+		nodes[1].Tick()
+		run()
+	}
+	// Output:
+	// node 1 applies x=1
+	// the followers learn of the commit with the next heartbeat
+	// node 2 applies x=1
+	// node 3 applies x=1
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
 }

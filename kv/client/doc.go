@@ -29,21 +29,9 @@
 //  5. After Close every call fails, and no goroutine and no connection is left.
 //  6. A transaction is committed on all of its keys or on none, whichever process crashes. Its commands may be sent twice.
 //
-// # Example
+// # Where to start
 //
-//	c, err := client.New(client.Options{Scheduler: []string{"127.0.0.1:2379"}})
-//	defer c.Close()
-//	kv := c.Raw()
-//	err = kv.Put(ctx, []byte("a"), []byte("1"))
-//	value, found, err := kv.Get(ctx, []byte("a"))
-//	for pair, err := range kv.All(ctx, client.ScanOptions{Start: []byte("a")}) { ... }
-//
-//	err = c.Run(ctx, func(txn *client.Txn) error {
-//		value, found, err := txn.Get(ctx, []byte("a"))
-//		...
-//		return txn.Set([]byte("b"), value)
-//	})
-//
+// The examples of [New], [Raw] and [Client.Run] show a connection, raw pairs and a transaction.
 // Snapshot isolation allows write skew; Txn.LockAtCommit prevents it. For keys that many clients write, see RunOptions.
 //
 // # What it leaves out

@@ -123,11 +123,7 @@ func connect(pairs ...string) (c *client.Client, stop func()) {
 	t := &exampleT{}
 	c = newTxnCluster(t, nil).client(t, client.Options{})
 	check(c.Run(context.Background(), func(txn *client.Txn) error { return set(txn, pairs...) }))
-	return c, func() {
-		for i := len(t.cleanups) - 1; i >= 0; i-- {
-			t.cleanups[i]()
-		}
-	}
+	return c, t.stop
 }
 
 func check(err error) {
@@ -143,3 +139,10 @@ func (t *exampleT) Cleanup(f func())                { t.cleanups = append(t.clea
 func (*exampleT) Errorf(format string, args ...any) { log.Panicf(format, args...) }
 func (*exampleT) FailNow()                          {}
 func (*exampleT) Helper()                           {}
+
+// stop runs the cleanups, the newest first.
+func (t *exampleT) stop() {
+	for i := len(t.cleanups) - 1; i >= 0; i-- {
+		t.cleanups[i]()
+	}
+}

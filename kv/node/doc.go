@@ -36,10 +36,4 @@
 //  2. A store has saved its id before the scheduler hears of it. So no two stores have the same id.
 //  3. When a disk fails, the node stops acknowledging writes, and Err reports why. The program should end.
 //  4. A node has no global state: a process can run several, each with its own metrics.
-//
-// # Example
-//
-//	n, err := node.Start(ctx, node.Config{DataDir: "data", Addr: "127.0.0.1:0", SchedulerAddr: "127.0.0.1:0", StatusAddr: "127.0.0.1:0"})
-//	defer n.Close(ctx)
-//	c, err := client.New(client.Options{Scheduler: []string{n.SchedulerAddr()}})
 package node

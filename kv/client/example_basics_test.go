@@ -1,0 +1,66 @@
+// Examples of the first steps: a connection, raw pairs, a transaction.
+
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+
+	"tinykv/kv/client"
+)
+
+// A client needs only the address of the scheduler. This one is where "kv serve" listens by default.
+func ExampleNew() {
+	c, err := client.New(client.Options{Scheduler: []string{"127.0.0.1:2379"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+}
+
+// Raw pairs have no versions and no transactions: each call on one key is atomic.
+func ExampleRaw() {
+	t := &exampleT{}
+	defer t.stop()
+	ctx, kv := context.Background(), newTestCluster(t).client(t, client.Options{}).Raw()
+
+	check(kv.Put(ctx, []byte("b"), []byte("2")))
+	check(kv.Put(ctx, []byte("a"), []byte("1")))
+	_, found, err := kv.Get(ctx, []byte("c"))
+	check(err)
+	fmt.Println("found c:", found)
+	for pair, err := range kv.All(ctx, client.ScanOptions{Start: []byte("a")}) {
+		check(err)
+		fmt.Printf("%s=%s\n", pair.Key, pair.Value)
+	}
+	// Output:
+	// found c: false
+	// a=1
+	// b=2
+}
+
+// A book changes its owner. Both keys change or neither does, even if they are on different stores. After a conflict, Run calls the
+// function again.
+func ExampleClient_Run() {
+	c, stop := connect("alice", "Moby-Dick")
+	defer stop()
+	ctx := context.Background()
+
+	give := func(txn *client.Txn) error {
+		book, found, err := txn.Get(ctx, []byte("alice"))
+		if err != nil {
+			return err
+		}
+		if !found {
+			return errors.New("alice has no book")
+		}
+		return errors.Join(txn.Delete([]byte("alice")), txn.Set([]byte("bob"), book))
+	}
+	fmt.Println(c.Run(ctx, give))
+	fmt.Println(c.Run(ctx, give))
+	// Output:
+	// <nil>
+	// alice has no book
+}
