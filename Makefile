@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race sim balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race fuzz macos readme sim balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -76,6 +76,23 @@ race: ## the tests with goroutines, under the race detector
 interop: ## an unmodified TiKV client and go-ycsb against our server
 	cd kv/tests/interop && $(GO) test -count=1 -timeout 40m ./...
 
+# A target is found by its signature. go test fuzzes only one at a time.
+fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
+	@targets=$$(git grep -oE '^func Fuzz[[:alnum:]_]*\(' -- '$(or $(PKG),.)/*_test.go') || { echo "no fuzz targets in $(PKG)" >&2; exit 1; }; \
+	echo "$$targets" | sed -E 's/:func (.*)\(/ \1/' | while read -r file target; do \
+		echo "$$target in $${file%/*}"; \
+		$(GO) test -C "$${file%/*}" -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(or $(TIME),10s) </dev/null || exit 1; \
+	done
+
+# Without a C compiler for macOS this leaves out the badger engine.
+macos: ## vet all modules for macOS, tests included
+	@for mod in $$(git ls-files go.mod '*/go.mod'); do \
+		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" ./... || exit 1; \
+	done
+
+readme: ## run the README's commands and its client code
+	$(GO) test -count=1 -timeout 60m -v -run '^TestReadme' .
+
 ## Faults
 
 sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
@@ -131,10 +148,11 @@ snapshot: ## the memory that a large snapshot takes | MIB=256
 
 ## Generated files
 
-pictures: ## draw the pictures of the guide again
+pictures: ## draw the pictures again; the README's needs Chromium
 	$(GO) test . -run FolderGraph -update
 	$(GO) run ./scheduler/sim --svg doc/pictures/balance.svg
 	$(GO) test ./labs/study -update
+	$(GO) test -count=1 -run TestPageShowsAFollower ./kv -picture $(CURDIR)/doc/pictures/cluster
 
 proto: ## generate the Go code of proto/ again
 	$(GO) run ./proto/generate

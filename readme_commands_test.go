@@ -1,0 +1,134 @@
+// The README's commands and its client code, run as a reader would run them: in a copy of the tree.
+//
+//	make readme
+
+//go:build unix
+
+package tinykv_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// commandLimit only catches a command that hangs. The first build on a busy machine takes many minutes.
+const commandLimit = 20 * time.Minute
+
+// script returns a command that runs shell code in dir. Its process group is killed when the test ends.
+func script(t *testing.T, dir, code string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, "sh", "-ec", code)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd
+}
+
+// newClone copies the tracked files as they are now, and returns the directory.
+func newClone(t *testing.T) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("builds and runs the programs: make readme")
+	}
+	dir := filepath.Join(t.TempDir(), "tinykv")
+	output, err := script(t, ".", fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q", dir)).CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return dir
+}
+
+// blocks returns the lines of all blocks of the README in a language.
+func blocks(t *testing.T, language string) (lines []string) {
+	t.Helper()
+	for _, block := range findAll(t, "(?s)```"+language+"\n(.*?)\n```", readFile(t, "README.md")) {
+		lines = append(lines, strings.Split(block[1], "\n")...)
+	}
+	return lines
+}
+
+func TestReadmeCommandsRun(t *testing.T) {
+	dir := newClone(t)
+	var typed, printed strings.Builder // in the shell of make play
+	for _, line := range blocks(t, "console") {
+		if command, ok := strings.CutPrefix(line, "tinykv> "); ok {
+			fmt.Fprintln(&typed, command)
+		} else {
+			fmt.Fprintln(&printed, line)
+		}
+	}
+	// The reader of the README also opens the book in the new workspace.
+	for _, line := range append(blocks(t, "sh"), "make book EXPORT=site") {
+		t.Log(line)
+		command, comment, _ := strings.Cut(line, "#")
+		command = strings.TrimSpace(command)
+		if target, ok := strings.CutPrefix(command, "cd "); ok {
+			dir = filepath.Join(dir, target)
+			continue
+		}
+		if command == "make test" { // CI has just run it
+			assert.Contains(t, readFile(t, ".ci/run"), "\nmake test\n")
+			continue
+		}
+		cmd := script(t, dir, command)
+		cmd.Stdin = strings.NewReader(typed.String())
+		output, err := cmd.CombinedOutput()
+		if strings.HasPrefix(comment, " fails") {
+			require.Error(t, err, "%s", output)
+			assert.Contains(t, string(output), "not implemented")
+			continue
+		}
+		require.NoError(t, err, "%s", output)
+		if command == "make play" {
+			assert.True(t, strings.HasSuffix(string(output), printed.String()), "want at the end:\n%s\ngot:\n%s", &printed, output)
+		}
+	}
+}
+
+// clientProgram surrounds the README's code.
+const clientProgram = `package main
+
+import ("context"; "errors"; "log"; %q)
+
+func main() {
+	if err := run(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context) error {
+%s
+}
+`
+
+func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
+	dir := newClone(t)
+	serve := findAll(t, "`(go run ./kv serve[^`]*)`", readFile(t, "README.md"))[0][1]
+	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0") // the usual ports may be taken
+	server.Stderr = t.Output()
+	stdout, err := server.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, server.Start())
+	t.Cleanup(func() { _ = server.Wait() }) // it was killed
+	ready, err := bufio.NewReader(stdout).ReadString('\n')
+	require.NoError(t, err)
+	scheduler := findAll(t, `scheduler=(\S+)`, ready)[0][1]
+
+	code := strings.ReplaceAll(strings.Join(blocks(t, "go"), "\n"), "127.0.0.1:2379", scheduler)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), fmt.Appendf(nil, clientProgram, module+"kv/client", code), 0o644))
+	cmd := script(t, dir, "go run main.go; go run ./kv shell --scheduler "+scheduler)
+	cmd.Stdin = strings.NewReader("begin\nget name/ada\nget mail/ada@example.com\ncommit\n")
+	output, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	assert.Contains(t, string(output), "\nmail/ada@example.com\nname/ada\n")
+}

@@ -1,0 +1,83 @@
+// The figures of the README agree with the tree.
+
+package tinykv_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+)
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	require.NoError(t, err)
+	return string(text)
+}
+
+// findAll returns the submatches of all matches of a pattern, of which there must be at least one.
+func findAll(t *testing.T, pattern, text string) [][]string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
+	require.NotEmpty(t, found, "nothing matches %s", pattern)
+	return found
+}
+
+func TestReadmeHasTheSizesOfFolders(t *testing.T) {
+	const tolerance = 0.1 // so that few changes of the code need a change of the README
+	files := slices.DeleteFunc(sourceFiles(t), func(file string) bool { return strings.HasSuffix(filepath.Dir(file), "test") })
+	for _, row := range findAll(t, "(?m)^\\| \\[`([a-z/]+)`\\].* \\| ([\\d,]+) \\|$", readFile(t, "README.md")) {
+		lines := 0
+		for _, file := range files {
+			if strings.HasPrefix(filepath.ToSlash(file), row[1]+"/") {
+				lines += bytes.Count([]byte(readFile(t, file)), []byte("\n"))
+			}
+		}
+		claimed, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
+		require.NoError(t, err)
+		assert.InEpsilon(t, lines, claimed, tolerance, "%s has %d lines: put that, rounded to two digits, into README.md and README.zh.md", row[1], lines)
+	}
+}
+
+func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
+	numbers := []string{"zero", "one", "two", "three", "four", "five", "six", "seven", "eight"}
+	hours := map[int][2]int{} // by project: least and most
+	for _, s := range course.Stages() {
+		estimate := strings.Fields(strings.ToLower(findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]))
+		least, most := slices.Index(numbers, estimate[0]), slices.Index(numbers, estimate[len(estimate)-1])
+		require.Positive(t, min(least, most), "%s: %v hours", s.Handout, estimate)
+		hours[s.Project] = [2]int{hours[s.Project][0] + least, hours[s.Project][1] + most}
+	}
+	readme := readFile(t, "README.md")
+	for project, sum := range hours {
+		row := findAll(t, fmt.Sprintf(`(?m)^\| \[%d\. .* \| (\S+) \|$`, project), readme)[0]
+		assert.Equal(t, fmt.Sprintf("%d–%d", sum[0], sum[1]), row[1], "the hours of project %d", project)
+	}
+	assert.Equal(t, fmt.Sprint(len(course.Stages())), findAll(t, `(\d+) stages`, readme)[0][1], "the number of stages")
+}
+
+func TestReadmeAndWorkflowNameTheGoOfTheModule(t *testing.T) {
+	version := findAll(t, `(?m)^go (\d+\.\d+)`, string(goMod))[0][1]
+	assert.Equal(t, version, findAll(t, `Go (\d+\.\d+)`, readFile(t, "README.md"))[0][1])
+	assert.Equal(t, version, findAll(t, `golang:(\S+)`, readFile(t, ".github/workflows/ci.yml"))[0][1])
+}
+
+func TestPagesNameVerbsThatMakeHas(t *testing.T) {
+	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
+	for page, text := range readPages(t) {
+		for _, found := range regexp.MustCompile("`make ([a-z]+)[ `]").FindAllStringSubmatch(text, -1) {
+			assert.True(t, strings.Contains(makefiles, "\n"+found[1]+":"), "%s: there is no make %s", page, found[1])
+		}
+	}
+}
