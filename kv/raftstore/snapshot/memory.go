@@ -14,12 +14,8 @@ import (
 	"sync"
 )
 
-var (
-	// ErrNoSpace is returned by a write that exceeds the capacity of a Memory.
-	ErrNoSpace = errors.New("snapshot: no space left in the simulated storage")
-	// ErrCrashed is returned by writers and readers that were opened before a Crash.
-	ErrCrashed = errors.New("snapshot: the simulated storage has crashed")
-)
+// ErrCrashed is returned by writers and readers that were opened before a Crash.
+var ErrCrashed = errors.New("snapshot: the simulated storage has crashed")
 
 // Memory is a Storage in memory.
 type Memory struct {
@@ -29,7 +25,6 @@ type Memory struct {
 	complete    map[string][]byte
 	removed     map[string][]byte // a crash may restore them until the next sync of the directory
 	writers     map[string]*memoryWriter
-	capacity    int64 // in bytes; 0: unlimited
 	failure     error // returned once, by the next operation that writes
 }
 
@@ -58,13 +53,6 @@ func (m *Memory) Fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failure = err
-}
-
-// SetCapacity limits the size of all files; 0 means no limit. Existing files stay.
-func (m *Memory) SetCapacity(bytes int64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.capacity = bytes
 }
 
 // Used returns the size of all files in bytes.
@@ -188,9 +176,6 @@ func (d *memoryWriter) Write(p []byte) (int, error) {
 	}
 	if err := m.fail(); err != nil {
 		return 0, err
-	}
-	if m.capacity > 0 && m.used()+int64(len(p)) > m.capacity {
-		return 0, fmt.Errorf("write %d bytes: %w (capacity %d)", len(p), ErrNoSpace, m.capacity)
 	}
 	d.data = append(d.data, p...)
 	return len(p), nil

@@ -33,9 +33,6 @@ func Measure(t testing.TB, w sim.Workload) Result {
 	return Result{m}
 }
 
-// PerOperation divides a total by the number of operations.
-func (r Result) PerOperation(total int) float64 { return float64(total) / float64(len(r.Latencies)) }
-
 // Millis returns a percentile of the latencies in milliseconds: 50 is the median.
 func (r Result) Millis(percentile int) float64 {
 	return float64(r.Latencies[(len(r.Latencies)-1)*percentile/100]) / float64(time.Millisecond)
