@@ -50,13 +50,15 @@ type Config struct {
 	LogEntries   uint64            // entries that a region's log may have before it is compacted; 0: 65536
 	With         []string          // optimizations that are turned on: see ExtraOptimizations
 	Without      []string          // optimizations that are turned off: see Optimizations
-	Faults       bool              // let the status page cut the connections to other stores
+	Faults       bool              // let the status page cut the connections to other stores, and set fail points
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or a
 	// proportional number of keys. For 0 the defaults are 144 MiB, 1,440,000, and two thirds of RegionMaxSize, as in TiKV.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
 	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in two. 0: no region splits by load.
 	RegionSplitQPS uint64
+
+	system system // tests replace it
 }
 
 const (
@@ -81,6 +83,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.system.fs == nil {
+		c.system = realSystem
 	}
 	c.RegionMaxSize = cmp.Or(c.RegionMaxSize, DefaultRegionMaxSize)
 	c.RegionMaxKeys = cmp.Or(c.RegionMaxKeys, DefaultRegionMaxKeys)

@@ -30,6 +30,7 @@ func engineDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // diskMetrics implements prometheus.Collector.
 type diskMetrics struct {
+	system   system
 	dir      string
 	engines  map[string]engine.Engine // by the label db: kv for the data, raft for the log
 	segments *segment.Log             // nil unless the log is in segments
@@ -46,7 +47,7 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, value uint64, labels ...string) {
 		c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), labels...)
 	}
-	capacity, available := diskSpace(m.dir)
+	capacity, available := m.system.diskSpace(m.dir)
 	gauge(storeSizeDesc, capacity, "capacity")
 	gauge(storeSizeDesc, available, "available")
 	used := uint64(0)

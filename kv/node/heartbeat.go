@@ -112,7 +112,7 @@ func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
 	if err != nil {
 		return err
 	}
-	capacity, available := diskSpace(h.dir.Engine())
+	capacity, available := h.system.diskSpace(h.dir.Engine())
 	stats := client.StoreStats{
 		StoreID: h.dir.Identity().StoreID, RegionCount: uint32(regions), Capacity: capacity, Available: available, UsedSize: used,
 	}

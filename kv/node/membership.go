@@ -45,6 +45,7 @@ var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 type membership struct {
 	scheduler *client.Client
 	tls       *security.TLS
+	system    system
 	dir       *datadir.Dir
 	data      engine.Engine
 	self      client.Store // without the id
@@ -58,13 +59,13 @@ type membership struct {
 }
 
 func (n *Node) newMembership(kind string, data engine.Engine) (*membership, error) {
-	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID, DialOptions: n.cfg.TLS.DialOptions()})
+	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID, DialOptions: n.cfg.dialOptions()})
 	if err != nil {
 		return nil, err
 	}
 	n.onClose(func(context.Context) error { return pd.Close() })
 	m := &membership{
-		scheduler: pd, tls: n.cfg.TLS, dir: n.dir, data: data, log: n.cfg.Logger,
+		scheduler: pd, tls: n.cfg.TLS, system: n.cfg.system, dir: n.dir, data: data, log: n.cfg.Logger,
 		self:      client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
 		addresses: map[uint64]string{},
 	}

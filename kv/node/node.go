@@ -9,13 +9,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -53,6 +54,7 @@ type Node struct {
 	health     *health.Server
 	dir        *datadir.Dir
 	membership *membership
+	storage    storage
 	err        chan error
 
 	closing sync.Once
@@ -98,6 +100,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.storage = s
 	n.serve(s, ports)
 	n.goUntilClosed(func(ctx context.Context) {
 		if err := n.membership.sendHeartbeats(ctx, s); err != nil {
@@ -221,10 +224,11 @@ var ErrListen = errors.New("cannot listen")
 
 // listenOn returns a listener and the address that clients dial.
 func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
-	lis, err := n.limit.Listen(addr)
+	lis, err := n.cfg.system.listen("tcp", addr)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w (%w): set --%s to a free port, or to port 0 for any", ErrListen, err, flag)
 	}
+	lis = n.limit.Wrap(lis)
 	n.onClose(func(context.Context) error { lis.Close(); return nil })
 	host, _, _ := net.SplitHostPort(addr)
 	if n.cfg.AdvertiseHost != "" {
@@ -236,10 +240,12 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 
 // openDirectory opens the data directory. If Start fails before the scheduler knows the store, a new directory is removed.
 func (n *Node) openDirectory() error {
-	path := n.cfg.DataDir
-	entries, missing := os.ReadDir(path)
+	files, path := n.cfg.system.fs, n.cfg.DataDir
+	entries, missing := files.List(path)
 	tuning, _ := n.cfg.tuning() // check has accepted it
-	dir, err := datadir.Open(path, datadir.Wanted{Replicated: !n.cfg.standalone(), Engine: n.cfg.Engine, LogInEngine: tuning.logInEngine})
+	dir, err := datadir.Open(files, path, datadir.Wanted{
+		Replicated: !n.cfg.standalone(), Engine: n.cfg.Engine, LogInEngine: tuning.logInEngine,
+	})
 	if err != nil {
 		return err
 	}
@@ -252,24 +258,23 @@ func (n *Node) openDirectory() error {
 			return nil
 		}
 		if missing != nil {
-			return os.RemoveAll(path)
+			return files.RemoveAll(path)
 		}
-		return removeContents(path)
+		return removeContents(files, path)
 	})
 	return nil
 }
 
-func removeContents(dir string) error {
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(dir+string(os.PathSeparator)+e.Name()))
+func removeContents(files vfs.FS, dir string) error {
+	entries, err := files.List(dir)
+	for _, name := range entries {
+		err = errors.Join(err, files.RemoveAll(filepath.Join(dir, name)))
 	}
 	return err
 }
 
 func (n *Node) openEngine(path string, options open.Options) (engine.Engine, error) {
-	options.Logger = n.cfg.Logger
-	db, err := open.Open(n.cfg.Engine, path, options)
+	db, err := open.Open(n.cfg.Engine, path, n.cfg.engineOptions(options))
 	if err != nil {
 		return nil, err
 	}
@@ -285,10 +290,10 @@ func (n *Node) serve(s storage, p ports) {
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
 	}
 	if !n.cfg.standalone() {
-		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.TLS.DialOptions()...)
+		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.dialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
 		options.Deadlock = deadlocks.Detect
-		others := &otherStores{scheduler: n.membership.scheduler, tls: n.cfg.TLS}
+		others := &otherStores{scheduler: n.membership.scheduler, dial: n.cfg.dialOptions()}
 		n.onClose(others.close)
 		options.Connect = others.connect
 	}

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"tinykv/kv/sys/security"
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/client"
 )
@@ -19,7 +18,7 @@ import (
 // otherStores has a connection to each store that was needed. Its methods may be called from any goroutine.
 type otherStores struct {
 	scheduler *client.Client
-	tls       *security.TLS
+	dial      []grpc.DialOption
 	conns     sync.Map // store id -> *grpc.ClientConn
 }
 
@@ -38,7 +37,7 @@ func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvC
 		return nil, err
 	}
 	plain := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
-	conn, err := grpc.NewClient("passthrough:///"+info.Store.Address, append(plain, o.tls.DialOptions()...)...)
+	conn, err := grpc.NewClient("passthrough:///"+info.Store.Address, append(plain, o.dial...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,6 +24,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/failpoint"
 )
 
 // ReplaceAdvice says what to do about a store that has lost data. It must not start again under its id, empty or with an old
@@ -42,7 +42,7 @@ type replicatedStore struct {
 	membership *membership
 	sizes      *regionSizes
 	windows    atomic.Pointer[windows]
-	faults     bool
+	failPoints *failpoint.Set // nil without Config.Faults
 }
 
 func (n *Node) openReplicated(ctx context.Context) (storage, error) {
@@ -57,12 +57,12 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	disks := diskMetrics{dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": data}}
+	disks := diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": data}}
 	log, syncLog, err := n.openLog(&disks) // after the data, whose lock keeps other processes out
 	if err != nil {
 		return nil, adviseReplace(err)
 	}
-	snapshots, err := snapshot.OpenDirectory(n.dir.Snapshots())
+	snapshots, err := snapshot.OpenDirectory(n.cfg.system.fs, n.dir.Snapshots())
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,10 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &replicatedStore{membership: n.membership, faults: n.cfg.Faults}
+	s := &replicatedStore{membership: n.membership}
+	if n.cfg.Faults {
+		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
+	}
 	if !tuning.asyncLogWrites {
 		syncLog = nil
 	}
@@ -86,13 +89,13 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 		TickInterval: n.cfg.TickInterval, Raft: tuning.raft, OneEventPerTurn: tuning.oneEventPerTurn,
 		Limits: replica.Limits{CompactEntries: n.cfg.LogEntries}, HibernateTicks: tuning.hibernateTicks,
 		AsyncApply: tuning.asyncApply, SyncLog: syncLog,
-		Logger: n.cfg.Logger, Metrics: metrics,
+		Clock: n.cfg.system.clock, FailPoints: s.failPoints, Logger: n.cfg.Logger, Metrics: metrics,
 		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
-				Network: transport.GRPC(n.cfg.TLS.DialOptions()...),
-			}, diskSpaceGuard{r, func() (uint64, uint64) { return diskSpace(n.dir.Snapshots()) }})
+				Network: transport.GRPC(n.cfg.dialOptions()...),
+			}, diskSpaceGuard{r, func() (uint64, uint64) { return n.cfg.system.diskSpace(n.dir.Snapshots()) }})
 			return s.transport
 		},
 	})
@@ -111,9 +114,9 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 
 // openLog opens the raft log, and adds its files to the metrics. It also returns a function that syncs the log from any goroutine.
 func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
-	dir, options := n.dir.Raft(), open.Options{ShortLived: true, Advice: ReplaceAdvice, Logger: n.cfg.Logger}
+	dir, options := n.dir.Raft(), open.Options{ShortLived: true, Advice: ReplaceAdvice}
 	if !n.dir.Identity().LogInEngine {
-		log, err := segment.Open(dir, segment.Options{FS: pebble.FileSystem(dir, options)})
+		log, err := segment.Open(dir, segment.Options{FS: pebble.FileSystem(dir, n.cfg.engineOptions(options))})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -139,7 +142,7 @@ func (n *Node) checkDataPresent() error {
 		return nil
 	}
 	for _, part := range []string{n.dir.Raft(), n.dir.Engine()} {
-		if files, err := os.ReadDir(part); err != nil || len(files) == 0 {
+		if files, err := n.cfg.system.fs.List(part); err != nil || len(files) == 0 {
 			return fmt.Errorf("the store has lost its data: %s is empty; %s", part, ReplaceAdvice)
 		}
 	}
@@ -165,6 +168,7 @@ func (s *replicatedStore) register(g *grpc.Server, page *http.ServeMux) {
 
 // stop implements storage. Leadership is handed over first, so the transport closes last.
 func (s *replicatedStore) stop() error {
+	s.failPoints.Clear() // a paused loop could not stop
 	s.RaftStore.Close()
 	return s.transport.Close()
 }

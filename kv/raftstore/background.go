@@ -50,7 +50,8 @@ func (s *RaftStore) reportEnd(e store.Event, err error) {
 
 // syncData makes the writes to the data durable.
 func (s *RaftStore) syncData() error {
-	if err := s.opts.Data.Write(&engine.Batch{}, engine.Synced); err != nil {
+	flush := func() error { return s.opts.Data.Write(&engine.Batch{}, engine.Synced) }
+	if err := s.between(beforeSyncData, flush, afterSyncData); err != nil {
 		return fmt.Errorf("sync the data: %w", err)
 	}
 	s.metrics.dataSyncs.Inc()
@@ -60,7 +61,7 @@ func (s *RaftStore) syncData() error {
 // syncLog makes the writes to the raft log durable.
 func (s *RaftStore) syncLog() error {
 	begun := time.Now()
-	if err := s.opts.SyncLog(); err != nil {
+	if err := s.between(beforeSyncLog, s.opts.SyncLog, afterSyncLog); err != nil {
 		return fmt.Errorf("sync the raft log: %w", err)
 	}
 	s.metrics.wroteLog(engine.Synced, time.Since(begun))
@@ -84,7 +85,9 @@ func (s *RaftStore) apply(e store.Apply) error {
 func (s *RaftStore) sendSnapshot(e store.Stream) {
 	defer e.Source.Close()
 	log := s.log.With("region", e.Header.RegionID, "to_store", e.Header.To.StoreID, "index", e.Header.Position.Index)
-	err := s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, snapshot.NewSource(e.Source, e.Header, 0))
+	err := s.between(beforeStream, func() error {
+		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, snapshot.NewSource(e.Source, e.Header, 0))
+	}, afterStream)
 	if err != nil {
 		s.metrics.snapshots.WithLabelValues("send_failed").Inc()
 		log.Warn("cannot send a snapshot, will send a new one", "err", err)
@@ -97,7 +100,7 @@ func (s *RaftStore) sendSnapshot(e store.Stream) {
 
 // installSnapshot replaces the data of a region. If the store stops meanwhile, the next start repeats the installation.
 func (s *RaftStore) installSnapshot(e store.Install) {
-	err := s.writeSnapshot(e)
+	err := s.between(beforeInstall, func() error { return s.writeSnapshot(e) }, afterInstall)
 	if s.background.ctx.Err() != nil {
 		return
 	}
@@ -130,6 +133,9 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 			return err
 		}
 		if err := s.opts.Data.Write(batch, engine.Buffered); err != nil {
+			return err
+		}
+		if err := s.opts.FailPoints.Hit(duringInstall); err != nil {
 			return err
 		}
 		if unflushed += batch.Size(); unflushed > installFlushBytes {

@@ -169,7 +169,8 @@ func (l *loop) carryOut(e store.Effect) error {
 
 func (l *loop) writeLog(e store.WriteLog) error {
 	begun := time.Now()
-	if err := l.opts.Log.Write(e.Batch, e.Durability); err != nil {
+	write := func() error { return l.opts.Log.Write(e.Batch, e.Durability) }
+	if err := l.between(beforeWriteLog, write, afterWriteLog); err != nil {
 		return fmt.Errorf("write the raft log: %w", err)
 	}
 	l.metrics.wroteLog(e.Durability, time.Since(begun))
@@ -179,7 +180,8 @@ func (l *loop) writeLog(e store.WriteLog) error {
 func (s *RaftStore) writeData(b *engine.Batch) error {
 	begun := time.Now()
 	size := b.Size()
-	if err := s.opts.Data.Write(b, engine.Buffered); err != nil {
+	write := func() error { return s.opts.Data.Write(b, engine.Buffered) }
+	if err := s.between(beforeWriteData, write, afterWriteData); err != nil {
 		return fmt.Errorf("write the data: %w", err)
 	}
 	s.metrics.wroteData(size, time.Since(begun))

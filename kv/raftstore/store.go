@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
 	"tinykv/kv/sys/clock"
+	"tinykv/kv/sys/failpoint"
 	"tinykv/raft"
 )
 
@@ -61,6 +62,8 @@ type Options struct {
 	Logger  *slog.Logger         // nil: no log
 	Metrics *Metrics             // nil: none
 	Failed  func(error)          // is called once if a disk fails; it must not wait; nil: none
+
+	FailPoints *failpoint.Set // has those of failpoints.go; nil: none
 }
 
 const (
@@ -99,6 +102,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Failed == nil {
 		o.Failed = func(error) {}
+	}
+	if o.FailPoints != nil {
+		o.Data = dataWithFailPoint{o.Data, o.FailPoints}
 	}
 	return o
 }

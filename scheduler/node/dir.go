@@ -13,6 +13,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"tinykv/kv/sys/atomicfile"
 )
 
@@ -58,14 +60,14 @@ func lockDir(dir string) (*os.File, error) {
 	if _, err := CheckDir(dir); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil { // etcd expects that only the owner can read it
+	if err := atomicfile.MakeDir(vfs.Default, dir, 0o700); err != nil { // etcd expects that only the owner can read it
 		return nil, fmt.Errorf("cannot create the scheduler's directory %s (%w): choose another one", dir, err)
 	}
 	lock, err := lockFile(filepath.Join(dir, lockName))
 	if err != nil {
 		return nil, err
 	}
-	if err := atomicfile.Write(filepath.Join(dir, formatName), []byte(format)); err != nil {
+	if err := atomicfile.Write(vfs.Default, filepath.Join(dir, formatName), []byte(format)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write to the scheduler's directory: %w", err), lock.Close())
 	}
 	return lock, nil

@@ -5,9 +5,11 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"tinykv/kv/sys/atomicfile"
 )
@@ -22,6 +24,7 @@ const (
 
 // Dir is an opened data directory.
 type Dir struct {
+	fs       vfs.FS
 	path     string
 	identity Identity
 }
@@ -36,9 +39,9 @@ type Wanted struct {
 // Open opens the data directory at path. A directory that is missing or empty becomes a new data directory. It is an error
 // if the directory has another format, belongs to another store, or holds other files. Each error is one line that says
 // what to do, and leaves the directory unchanged.
-func Open(path string, want Wanted) (*Dir, error) {
-	d := &Dir{path: path}
-	data, err := os.ReadFile(d.file(identityName))
+func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
+	d := &Dir{fs: files, path: path}
+	data, err := d.read(identityName)
 	if errors.Is(err, fs.ErrNotExist) {
 		return d.create(want)
 	}
@@ -73,22 +76,22 @@ func (id Identity) check(want Wanted) error {
 
 // create makes a new data directory where there is none.
 func (d *Dir) create(want Wanted) (*Dir, error) {
-	entries, err := os.ReadDir(d.path)
+	entries, err := d.fs.List(d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
 	}
-	for _, e := range entries {
-		if e.Name() != identityName+atomicfile.TempSuffix {
+	for _, name := range entries {
+		if name != identityName+atomicfile.TempSuffix {
 			return nil, fmt.Errorf("%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
-				d.path, identityName, e.Name())
+				d.path, identityName, name)
 		}
 	}
-	if err := os.MkdirAll(d.path, 0o755); err != nil {
+	if err := atomicfile.MakeDir(d.fs, d.path, 0o755); err != nil {
 		return nil, fmt.Errorf("cannot make the data directory: %w; choose another one", err)
 	}
 	if err := d.save(Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}); err != nil {
 		if len(entries) == 0 {
-			_ = os.Remove(d.path)
+			_ = d.fs.Remove(d.path)
 		}
 		return nil, err
 	}
@@ -118,11 +121,20 @@ func (d *Dir) Join(ids IDs) error {
 }
 
 func (d *Dir) save(id Identity) error {
-	if err := atomicfile.Write(d.file(identityName), id.encode()); err != nil {
+	if err := atomicfile.Write(d.fs, d.file(identityName), id.encode()); err != nil {
 		return fmt.Errorf("cannot write the data directory: %w; see to the disk, or choose another directory", err)
 	}
 	d.identity = id
 	return nil
+}
+
+func (d *Dir) read(name string) ([]byte, error) {
+	f, err := d.fs.Open(d.file(name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
 }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -22,7 +23,7 @@ var (
 
 func open(t *testing.T, path string, want Wanted) *Dir {
 	t.Helper()
-	d, err := Open(path, want)
+	d, err := Open(vfs.Default, path, want)
 	require.NoError(t, err)
 	return d
 }
@@ -97,7 +98,7 @@ func TestRefusedDirectoryIsUnchanged(t *testing.T) {
 			path := t.TempDir()
 			write(t, filepath.Join(path, c.file), c.content)
 			before := files(t, path)
-			_, err := Open(path, c.wanted)
+			_, err := Open(vfs.Default, path, c.wanted)
 			require.ErrorContains(t, err, c.says)
 			assert.ErrorContains(t, err, path)
 			assert.NotContains(t, err.Error(), "\n")
@@ -110,7 +111,19 @@ func TestPathBelowAFileIsRefused(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	write(t, file, "content")
 	for _, path := range []string{file, filepath.Join(file, "data")} {
-		_, err := Open(path, standalone)
+		_, err := Open(vfs.Default, path, standalone)
 		assert.ErrorContains(t, err, "choose another one")
+	}
+}
+
+func TestNewDirectorySurvivesAPowerFailure(t *testing.T) {
+	for _, path := range []string{"/data", "/new/parents/data/", "relative"} {
+		disk := vfs.NewCrashableMem()
+		d, err := Open(disk, path, replicated)
+		require.NoError(t, err)
+		require.NoError(t, d.Join(someIDs))
+		d, err = Open(disk.CrashClone(vfs.CrashCloneCfg{}), path, replicated)
+		require.NoError(t, err)
+		assert.Equal(t, someIDs, d.Identity().IDs, path)
 	}
 }

@@ -18,7 +18,7 @@
 //
 // Example:
 //
-//	dir, err := datadir.Open("data", datadir.Wanted{Engine: "pebble"})
+//	dir, err := datadir.Open(vfs.Default, "data", datadir.Wanted{Engine: "pebble"})
 //	db, err := open.Open(dir.Identity().Engine, dir.Engine(), open.Options{})
 //	if !dir.Identity().Joined() {
 //		err = dir.Join(ids)

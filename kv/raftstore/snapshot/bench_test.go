@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
@@ -51,7 +52,7 @@ func BenchmarkSource(b *testing.B) {
 
 func BenchmarkReceiver(b *testing.B) {
 	chunks := readChunks(b, NewSource(snapshotOf(b, benchStore(b)), testHeader(keyRange("", "")), 0))
-	d, err := OpenDirectory(filepath.Join(b.TempDir(), "snapshots"))
+	d, err := OpenDirectory(vfs.Default, filepath.Join(b.TempDir(), "snapshots"))
 	require.NoError(b, err)
 	b.SetBytes(benchBytes)
 	for b.Loop() {
@@ -65,7 +66,7 @@ func BenchmarkReceiver(b *testing.B) {
 func BenchmarkInstaller(b *testing.B) {
 	e := benchStore(b)
 	h := testHeader(keyRange("", ""))
-	d, err := OpenDirectory(filepath.Join(b.TempDir(), "snapshots"))
+	d, err := OpenDirectory(vfs.Default, filepath.Join(b.TempDir(), "snapshots"))
 	require.NoError(b, err)
 	name, _, err := receive(d, expected(), readChunks(b, NewSource(snapshotOf(b, e), h, 0))...)
 	require.NoError(b, err)

@@ -21,6 +21,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/sys/atomicfile"
 )
 
 // tempSuffix marks files that are not committed.
@@ -33,18 +37,16 @@ const flushBytes = 8 << 20
 // Directory is a Storage in a directory of its own.
 type Directory struct {
 	path  string
-	files files
+	files vfs.FS
 
 	mu      sync.Mutex // guards writers
 	writers map[string]bool
 }
 
-// OpenDirectory opens the storage in a directory that no other process uses. It creates the directory, but not its
-// parents, and removes files that were not committed. Errors are those of the file system.
-func OpenDirectory(path string) (*Directory, error) { return openDirectory(path, osFiles{}) }
-
-func openDirectory(path string, fs files) (*Directory, error) {
-	d := &Directory{path: path, files: fs, writers: map[string]bool{}}
+// OpenDirectory opens the storage in a directory that no other process uses. It creates the directory, whose
+// parent must exist, and removes files that were not committed. Errors are those of the file system.
+func OpenDirectory(files vfs.FS, path string) (*Directory, error) {
+	d := &Directory{path: path, files: files, writers: map[string]bool{}}
 	if err := d.prepare(); err != nil {
 		return nil, fmt.Errorf("open the snapshot directory: %w", err)
 	}
@@ -53,13 +55,13 @@ func openDirectory(path string, fs files) (*Directory, error) {
 
 // prepare creates the directory durably and removes temporary files.
 func (d *Directory) prepare() error {
-	if err := d.files.makeDir(d.path); err != nil {
+	if err := d.files.MkdirAll(d.path, 0o755); err != nil {
 		return err
 	}
-	if err := d.files.syncDir(filepath.Dir(d.path)); err != nil {
+	if err := atomicfile.SyncDir(d.files, filepath.Dir(d.path)); err != nil {
 		return err
 	}
-	names, err := d.files.list(d.path)
+	names, err := d.files.List(d.path)
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,7 @@ func (d *Directory) prepare() error {
 		if !strings.HasSuffix(name, tempSuffix) {
 			continue
 		}
-		if err := d.files.remove(filepath.Join(d.path, name)); err != nil {
+		if err := d.files.Remove(filepath.Join(d.path, name)); err != nil {
 			return err
 		}
 	}
@@ -89,14 +91,14 @@ func (d *Directory) create(name string) (*fileWriter, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	exists, err := d.files.exists(d.file(name))
-	if err != nil {
+	_, err := d.files.Stat(d.file(name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if exists || d.writers[name] {
+	if err == nil || d.writers[name] {
 		return nil, fmt.Errorf("%s: %w", d.file(name), fs.ErrExist)
 	}
-	f, err := d.files.create(d.file(name) + tempSuffix)
+	f, err := d.files.Create(d.file(name)+tempSuffix, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +111,7 @@ func (d *Directory) Open(name string) (io.ReadCloser, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	return d.files.open(d.file(name))
+	return d.files.Open(d.file(name))
 }
 
 // Remove implements Storage. It doesn't sync the directory: if a crash brings the file back, the next start removes it.
@@ -117,7 +119,7 @@ func (d *Directory) Remove(name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	if err := d.files.remove(d.file(name)); !errors.Is(err, fs.ErrNotExist) {
+	if err := d.files.Remove(d.file(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -125,7 +127,7 @@ func (d *Directory) Remove(name string) error {
 
 // List implements Storage. It ignores files whose names are not valid snapshot names.
 func (d *Directory) List() ([]string, error) {
-	names, err := d.files.list(d.path)
+	names, err := d.files.List(d.path)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +149,7 @@ func (d *Directory) release(name string) {
 type fileWriter struct {
 	dir      *Directory
 	name     string
-	file     file
+	file     vfs.File
 	unsynced int // bytes since the last sync
 }
 
@@ -171,10 +173,10 @@ func (f *fileWriter) Commit() error {
 	if err != nil {
 		return f.failed(err, final+tempSuffix)
 	}
-	if err := f.dir.files.rename(final+tempSuffix, final); err != nil {
+	if err := f.dir.files.Rename(final+tempSuffix, final); err != nil {
 		return f.failed(err, final+tempSuffix)
 	}
-	if err := f.dir.files.syncDir(f.dir.path); err != nil {
+	if err := atomicfile.SyncDir(f.dir.files, f.dir.path); err != nil {
 		return f.failed(err, final)
 	}
 	return nil
@@ -182,11 +184,11 @@ func (f *fileWriter) Commit() error {
 
 // failed removes a file that can't be completed.
 func (f *fileWriter) failed(err error, path string) error {
-	return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.files.remove(path)))
+	return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.files.Remove(path)))
 }
 
 // Discard implements Writer.
 func (f *fileWriter) Discard() error {
 	defer f.dir.release(f.name)
-	return errors.Join(f.file.Close(), f.dir.files.remove(f.dir.file(f.name)+tempSuffix))
+	return errors.Join(f.file.Close(), f.dir.files.Remove(f.dir.file(f.name)+tempSuffix))
 }

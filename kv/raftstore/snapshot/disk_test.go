@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math/rand/v2"
 	"testing"
@@ -22,7 +21,7 @@ var errDisk = errors.New("disk failure")
 
 // faultyFiles is a file system in memory that knows what was synced. It counts write operations, and can make one fail.
 type faultyFiles struct {
-	mem    *vfs.MemFS
+	*vfs.MemFS
 	counts map[string]int
 	ops    int
 	failAt int  // the operation that fails; 0: none
@@ -31,7 +30,7 @@ type faultyFiles struct {
 }
 
 func newFaultyFiles() *faultyFiles {
-	f := &faultyFiles{mem: vfs.NewCrashableMem(), counts: map[string]int{}}
+	f := &faultyFiles{MemFS: vfs.NewCrashableMem(), counts: map[string]int{}}
 	return f
 }
 
@@ -45,90 +44,69 @@ func (f *faultyFiles) step(what string) error {
 	return nil
 }
 
-func (f *faultyFiles) makeDir(path string) error {
+func (f *faultyFiles) MkdirAll(path string, mode fs.FileMode) error {
 	if err := f.step("mkdir"); err != nil {
 		return err
 	}
-	return f.mem.MkdirAll(path, 0o755)
+	return f.MemFS.MkdirAll(path, mode)
 }
 
-func (f *faultyFiles) syncDir(path string) error {
+func (f *faultyFiles) OpenDir(path string) (vfs.File, error) {
 	if err := f.step("sync directory"); err != nil {
-		return err
+		return nil, err
 	}
-	dir, err := f.mem.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return f.MemFS.OpenDir(path)
 }
 
-func (f *faultyFiles) list(path string) ([]string, error) { return f.mem.List(path) }
-
-func (f *faultyFiles) exists(path string) (bool, error) {
-	_, err := f.mem.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-func (f *faultyFiles) create(path string) (file, error) {
+func (f *faultyFiles) Create(path string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := f.step("create"); err != nil {
 		return nil, err
 	}
-	if exists, _ := f.exists(path); exists {
-		return nil, fs.ErrExist
-	}
-	inner, err := f.mem.Create(path, "")
-	return &faultyFile{fs: f, inner: inner}, err
+	file, err := f.MemFS.Create(path, category)
+	return &faultyFile{File: file, fs: f}, err
 }
 
-func (f *faultyFiles) open(path string) (io.ReadCloser, error) { return f.mem.Open(path) }
-
-func (f *faultyFiles) rename(from, to string) error {
+func (f *faultyFiles) Rename(from, to string) error {
 	if err := f.step("rename"); err != nil {
 		return err
 	}
-	return f.mem.Rename(from, to)
+	return f.MemFS.Rename(from, to)
 }
 
-func (f *faultyFiles) remove(path string) error {
+func (f *faultyFiles) Remove(path string) error {
 	if err := f.step("remove"); err != nil {
 		return err
 	}
-	return f.mem.Remove(path)
+	return f.MemFS.Remove(path)
 }
 
 type faultyFile struct {
-	fs    *faultyFiles
-	inner vfs.File
+	vfs.File
+	fs *faultyFiles
 }
 
 func (f *faultyFile) Write(p []byte) (int, error) {
 	if err := f.fs.step("write"); err != nil {
 		if f.fs.short {
-			n, _ := f.inner.Write(bytes.Clone(p[:len(p)/2]))
+			n, _ := f.File.Write(bytes.Clone(p[:len(p)/2]))
 			return n, err
 		}
 		return 0, err
 	}
-	return f.inner.Write(bytes.Clone(p)) // with the race detector, pebble's file overwrites its input
+	return f.File.Write(bytes.Clone(p)) // with the race detector, pebble's file overwrites its input
 }
 
 func (f *faultyFile) Sync() error {
 	if err := f.fs.step("sync"); err != nil {
 		return err
 	}
-	return f.inner.Sync()
+	return f.File.Sync()
 }
-
-func (f *faultyFile) Close() error { return f.inner.Close() }
 
 const testDirectory = "/snapshots"
 
 func receiveInto(f *faultyFiles, chunks []Chunk) (name string, complete bool, err error) {
-	d, err := openDirectory(testDirectory, f)
+	d, err := OpenDirectory(f, testDirectory)
 	if err != nil {
 		return "", false, err
 	}
@@ -138,7 +116,7 @@ func receiveInto(f *faultyFiles, chunks []Chunk) (name string, complete bool, er
 // listFiles lists all files, including temporary ones.
 func listFiles(t *testing.T, f *faultyFiles) []string {
 	t.Helper()
-	names, err := f.mem.List(testDirectory)
+	names, err := f.List(testDirectory)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -149,7 +127,7 @@ func listFiles(t *testing.T, f *faultyFiles) []string {
 // requireComplete requires that a committed file can be installed.
 func requireComplete(t *testing.T, f *faultyFiles, name string, h Header) {
 	t.Helper()
-	file, err := f.open(testDirectory + "/" + name)
+	file, err := f.Open(testDirectory + "/" + name)
 	require.NoError(t, err)
 	defer file.Close()
 	require.NoError(t, install(t, file, h, newEngine(t, &engine.Batch{})), name)
@@ -167,7 +145,7 @@ func TestReceivingSyncsOnce(t *testing.T) {
 
 func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
 	f := newFaultyFiles()
-	d, err := openDirectory(testDirectory, f)
+	d, err := OpenDirectory(f, testDirectory)
 	require.NoError(t, err)
 	w, err := d.Create("x")
 	require.NoError(t, err)
@@ -211,8 +189,8 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 			ended = f.ops < failAt
 			rng := rand.New(rand.NewPCG(seed, uint64(failAt)))
 			after := newFaultyFiles()
-			after.mem = f.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
-			d, err := openDirectory(testDirectory, after)
+			after.MemFS = f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
+			d, err := OpenDirectory(after, testDirectory)
 			require.NoError(t, err)
 			names, err := d.List()
 			require.NoError(t, err)

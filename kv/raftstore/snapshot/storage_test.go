@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -16,7 +17,7 @@ import (
 // eachStorage runs a test with both implementations.
 func eachStorage(t *testing.T, test func(*testing.T, Storage)) {
 	t.Run("Directory", func(t *testing.T) {
-		d, err := OpenDirectory(filepath.Join(t.TempDir(), "snapshots"))
+		d, err := OpenDirectory(vfs.Default, filepath.Join(t.TempDir(), "snapshots"))
 		require.NoError(t, err)
 		test(t, d)
 	})
@@ -111,13 +112,13 @@ func TestReceiverLimitsDuplicates(t *testing.T) {
 
 func TestOpenDirectoryRemovesTemporaryFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "snapshots")
-	d, err := OpenDirectory(path)
+	d, err := OpenDirectory(vfs.Default, path)
 	require.NoError(t, err)
 	require.NoError(t, create(t, d, "committed", "1").Commit())
 	create(t, d, "unfinished", "2")
 	require.NoError(t, os.WriteFile(filepath.Join(path, "README"), nil, 0o644))
 
-	d, err = OpenDirectory(path)
+	d, err = OpenDirectory(vfs.Default, path)
 	require.NoError(t, err)
 	assertList(t, d, "committed")
 	entries, err := os.ReadDir(path)

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // TempSuffix ends the name of the file that a crash may leave beside PATH. The next Write of PATH replaces it.
@@ -16,21 +18,21 @@ const TempSuffix = ".tmp"
 
 // Write replaces the content of the file at path, which it creates if it is missing. When it returns nil, the new content
 // is durable. After an error the file holds the old content or the new.
-func Write(path string, data []byte) error {
+func Write(fs vfs.FS, path string, data []byte) error {
 	temp := path + TempSuffix
-	err := writeSynced(temp, data)
+	err := writeSynced(fs, temp, data)
 	if err == nil {
-		err = os.Rename(temp, path)
+		err = fs.Rename(temp, path)
 	}
 	if err != nil {
-		_ = os.Remove(temp) // frees the space if the disk is full
+		_ = fs.Remove(temp) // frees the space if the disk is full
 		return err
 	}
-	return SyncDir(filepath.Dir(path))
+	return SyncDir(fs, filepath.Dir(path))
 }
 
-func writeSynced(path string, data []byte) error {
-	f, err := os.Create(path)
+func writeSynced(fs vfs.FS, path string, data []byte) error {
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -41,9 +43,28 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
+// MakeDir creates a directory and its missing parents durably. Without that, a power failure could take the directory away, with all
+// files that were synced in it.
+func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
+	parent := filepath.Dir(filepath.Clean(path))
+	if _, err := fs.Stat(path); err == nil {
+		_ = SyncDir(fs, parent) // an earlier call may have crashed here; but the parent of a mount point may refuse
+		return fs.MkdirAll(path, mode)
+	} else if !errors.Is(err, os.ErrNotExist) || parent == path {
+		return err
+	}
+	if err := MakeDir(fs, parent, mode); err != nil {
+		return err
+	}
+	if err := fs.MkdirAll(path, mode); err != nil {
+		return err
+	}
+	return SyncDir(fs, parent)
+}
+
 // SyncDir makes the entries of a directory durable: which files it contains, and their names.
-func SyncDir(path string) error {
-	dir, err := os.Open(path)
+func SyncDir(fs vfs.FS, path string) error {
+	dir, err := fs.OpenDir(path)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -13,7 +14,7 @@ func TestWriteReplacesTheContent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(path+TempSuffix, []byte("left by a crash, and longer"), 0o644))
 	for _, content := range []string{"first", "2", ""} {
-		require.NoError(t, Write(path, []byte(content)))
+		require.NoError(t, Write(vfs.Default, path, []byte(content)))
 		got, err := os.ReadFile(path)
 		require.NoError(t, err)
 		assert.Equal(t, content, string(got))
@@ -23,9 +24,9 @@ func TestWriteReplacesTheContent(t *testing.T) {
 
 func TestFailedWriteKeepsTheOldContent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	require.NoError(t, Write(path, []byte("old")))
-	require.NoError(t, os.Mkdir(path+TempSuffix, 0o755)) // the temporary file can't be created
-	require.Error(t, Write(path, []byte("new")))
+	require.NoError(t, Write(vfs.Default, path, []byte("old")))
+	require.NoError(t, os.MkdirAll(filepath.Join(path+TempSuffix, "below"), 0o755)) // the temporary file can't be created
+	require.Error(t, Write(vfs.Default, path, []byte("new")))
 	got, err := os.ReadFile(path)
 	require.NoError(t, err)
 	assert.Equal(t, "old", string(got))

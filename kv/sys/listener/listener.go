@@ -55,7 +55,12 @@ func (l *Limit) Listen(address string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &listener{Listener: lis, limit: l, handshakes: map[*conn]bool{}}, nil
+	return l.Wrap(lis), nil
+}
+
+// Wrap returns a listener whose connections are those of lis, and count towards the limit.
+func (l *Limit) Wrap(lis net.Listener) net.Listener {
+	return &listener{Listener: lis, limit: l, handshakes: map[*conn]bool{}}
 }
 
 // acquire reports whether one more connection may be open, and counts it.

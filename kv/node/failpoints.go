@@ -1,0 +1,38 @@
+// The fail points of a store: those of its replicas, and two in the path of a request. doc/fail-points.md describes them.
+
+package node
+
+import (
+	"context"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore"
+	"tinykv/kv/region"
+	"tinykv/proto/kvrpcpb"
+)
+
+const (
+	beforeRead     = "before-read"     // a request is about to read its region
+	beforeResponse = "before-response" // a write is committed and applied, and its client doesn't know that yet
+)
+
+// FailPoints are the names of the fail points of a store that has Config.Faults.
+var FailPoints = slices.Concat(raftstore.FailPoints, []string{beforeRead, beforeResponse})
+
+// Snapshot implements server.Storage.
+func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
+	if err := s.failPoints.Hit(beforeRead); err != nil {
+		return nil, err
+	}
+	return s.RaftStore.Snapshot(ctx, rc)
+}
+
+// Write implements server.Storage.
+func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
+	err := s.RaftStore.Write(ctx, rc, batch)
+	if err == nil && s.failPoints.Hit(beforeResponse) != nil {
+		return &region.UndeterminedError{} // any other error would claim that nothing was written
+	}
+	return err
+}

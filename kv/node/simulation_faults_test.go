@@ -1,0 +1,296 @@
+// The faults of the simulation of whole nodes, and its changes of regions. Each run has a random subset of them (swarm testing:
+// Groce et al., 2012), because one kind of fault often hides another.
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/client"
+	"tinykv/kv/sim/workload"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	scheduler "tinykv/scheduler/server"
+)
+
+// nemesis does one thing after the other to a cluster. Faults overlap: it doesn't wait for their end.
+type nemesis struct {
+	*simulation
+	kinds    []string
+	random   *rand.Rand
+	favorite *machine       // it gets most faults, in some runs
+	kv       *client.Client // for changes of regions
+	end      time.Time      // of all faults so far
+}
+
+// action is a fault on a machine that lasts for d, or a change.
+type action func(n *nemesis, m *machine, d time.Duration)
+
+var faultKinds = map[string]action{
+	"kill":    func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).kill) },
+	"restart": func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).terminate) },
+	"power failure": func(n *nemesis, m *machine, d time.Duration) {
+		n.network.isolate(m.ip, d) // its connections get no reset
+		m.takeDown(d, (*process).losePower)
+	},
+	"power failure everywhere": func(n *nemesis, _ *machine, d time.Duration) {
+		for _, m := range n.machines {
+			m.takeDown(randomTime(n.random, d/4), (*process).losePower)
+		}
+	},
+	"power failure during I/O": (*nemesis).losePowerDuringIO,
+	"disk error":               (*nemesis).failDisk,
+	"slow disk":                (*nemesis).slowDisk,
+	"fail point crashes":       func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "crash") },
+	"fail point fails":         func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "30%fail") },
+	"fail point pauses":        func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "50%2*pause") },
+	"reads fail": func(n *nemesis, _ *machine, d time.Duration) {
+		for _, m := range n.machines {
+			n.enable(m, d, beforeRead, "20%fail")
+		}
+	},
+
+	"isolation":    func(n *nemesis, m *machine, d time.Duration) { n.network.isolate(m.ip, d) },
+	"cut outwards": func(n *nemesis, m *machine, d time.Duration) { n.network.cut(m.ip, n.anyIP(), d) },
+	"cut inwards":  func(n *nemesis, m *machine, d time.Duration) { n.network.cut(n.anyIP(), m.ip, d) },
+	"cut from the scheduler": func(n *nemesis, m *machine, d time.Duration) {
+		n.network.cut(schedulerIP, m.ip, d)
+	},
+	"cut from the stores": func(n *nemesis, m *machine, d time.Duration) { // clients still reach a deposed leader
+		for _, other := range n.machines {
+			n.network.cut(m.ip, other.ip, d)
+			n.network.cut(other.ip, m.ip, d)
+		}
+	},
+	"reset connections": func(n *nemesis, m *machine, _ time.Duration) {
+		m.takeDown(time.Second, func(p *process) { p.sockets.resetAll() })
+	},
+
+	"restart of the scheduler": func(n *nemesis, _ *machine, d time.Duration) {
+		n.stopScheduler()
+		time.Sleep(d / 4)
+		n.startScheduler()
+	},
+	"recovery of the scheduler": func(n *nemesis, _ *machine, _ time.Duration) {
+		if n.random.IntN(3) == 0 { // a scheduler needs some time to learn the regions
+			n.loseSchedulerRecords()
+			n.startScheduler()
+		}
+	},
+	"death of a client": func(n *nemesis, _ *machine, _ time.Duration) {
+		c := oneOf(n.random, n.clients...)
+		if sockets, kill := c.sockets.Load(), c.kill.Load(); kill != nil {
+			sockets.closeAll()
+			(*kill)()
+		}
+	},
+}
+
+var changeKinds = map[string]action{
+	"split": func(n *nemesis, _ *machine, _ time.Duration) {
+		keys := [][]byte{workload.SplitKey(n.random)}
+		n.inBackground("regions split", func(ctx context.Context) bool {
+			created, _, _ := n.kv.Scheduler().SplitRegions(ctx, keys)
+			return len(created) > 0
+		})
+	},
+	"merge": func(n *nemesis, _ *machine, _ time.Duration) {
+		n.schedule(func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error) {
+			if n.random.IntN(2) == 0 {
+				r, next = next, r
+			}
+			n.inBackground("regions merged", func(ctx context.Context) bool {
+				time.Sleep(time.Second)
+				now, _, _ := n.kv.Scheduler().Region(ctx, r.Region.Range.Start)
+				return r != next && now.Region.ID == next.Region.ID
+			})
+			return s.Balancer.MergeInto(s.Cluster, r.Region.ID, next.Region.ID, s.Now)
+		})
+	},
+	"move": func(n *nemesis, m *machine, _ time.Duration) {
+		victim, other := m.id(), oneOf(n.random, n.machines...).id()
+		n.schedule(func(s scheduler.State, r, _ *cluster.RegionInfo) ([]balance.Operator, error) {
+			if _, has := r.Region.PeerOn(victim); !has {
+				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, oneOf(n.random, r.Region.Peers...).StoreID, victim, s.Now)
+			}
+			if _, has := r.Region.PeerOn(other); has {
+				other = 0 // the scheduler adds a replica again, perhaps on the same store
+			}
+			return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, victim, other, s.Now)
+		})
+	},
+	"transfer": func(n *nemesis, m *machine, _ time.Duration) {
+		to := m.id()
+		n.schedule(func(s scheduler.State, r, _ *cluster.RegionInfo) ([]balance.Operator, error) {
+			return s.Balancer.MoveLeader(s.Cluster, r.Region.ID, to, s.Now)
+		})
+	},
+	"collect garbage": func(n *nemesis, _ *machine, _ time.Duration) {
+		age := uint64(randomTime(n.random, 5*time.Second).Milliseconds()) << 18
+		n.inBackground("safe point advanced", func(ctx context.Context) bool {
+			now, err := n.kv.Scheduler().Timestamp(ctx)
+			if err == nil {
+				_, err = n.kv.CollectGarbage(ctx, now.Uint64()-age)
+			}
+			return err == nil
+		})
+	},
+}
+
+func newNemesis(s *simulation, kinds []string) *nemesis {
+	n := &nemesis{simulation: s, kinds: kinds, random: s.newRandom()}
+	n.favorite = oneOf(n.random, s.machines[int(s.seed)%len(s.machines)], nil)
+	return n
+}
+
+// run acts until ctx ends.
+func (n *nemesis) run(ctx context.Context, actions map[string]action, maxPause time.Duration) {
+	n.log.Info("nemesis", "kinds", n.kinds, "max_pause", maxPause)
+	for len(n.kinds) > 0 && every(ctx, time.Duration(n.random.Int64N(int64(maxPause)))) {
+		if n.random.IntN(2) == 0 { // hit the calls of the next burst
+			time.Sleep(untilBurst() + randomTime(n.random, 20*(minDelay+n.network.maxDelay)))
+		}
+		kind, m, d := oneOf(n.random, n.kinds...), oneOf(n.random, n.machines...), randomTime(n.random, n.maxFault)
+		if n.favorite != nil && n.random.IntN(4) > 0 {
+			m = n.favorite
+		}
+		n.log.Info("nemesis", "does", kind, "machine", m.ip, "for", d)
+		n.end = later(n.end, time.Now().Add(d))
+		actions[kind](n, m, d)
+	}
+}
+
+func (m *machine) id() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.storeID
+}
+
+// anyIP returns a store or a client.
+func (n *nemesis) anyIP() string {
+	return oneOf(n.random, oneOf(n.random, n.machines...).ip, oneOf(n.random, n.clients...).ip)
+}
+
+// onNthWrite calls f before one of the next operations that change a machine's disk, if that comes within d. The operation may be
+// part of a start.
+func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op) bool, f func(*process) error) {
+	var left atomic.Int64
+	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
+	end := time.Now().Add(d)
+	m.setOnDisk(func(p *process, op errorfs.Op) error {
+		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || !counts(op) || !time.Now().Before(end) || left.Add(-1) != 0 {
+			return nil
+		}
+		n.log.Info("fault of the disk", "process", m.ip, "operation", op.Kind, "file", op.Path)
+		return f(p)
+	})
+}
+
+func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
+	n.onNthWrite(m, d, func(errorfs.Op) bool { return true }, func(p *process) error { p.losePower(); return nil })
+	if n.random.IntN(2) == 0 {
+		m.takeDown(0, (*process).losePower)
+	}
+}
+
+// failDisk makes an operation on a table, a segment of the raft log or a snapshot fail. After errors in its other files pebble
+// relies on the end of the process, and would panic here.
+func (n *nemesis) failDisk(m *machine, d time.Duration) {
+	n.onNthWrite(m, d, func(op errorfs.Op) bool { return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog" },
+		func(*process) error { return errDisk })
+}
+
+func isTableOrSnapshot(path string) bool {
+	return filepath.Ext(path) == ".sst" || strings.Contains(path, "/snapshots/")
+}
+
+// slowDisk delays the syncs of tables and snapshots, so that other things happen during a flush. The raft log is synced under a
+// mutex, so a fail point delays it.
+func (n *nemesis) slowDisk(m *machine, d time.Duration) {
+	end, delay := time.Now().Add(d), randomTime(n.random, 3*time.Second)
+	m.setOnDisk(func(_ *process, op errorfs.Op) error {
+		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && isTableOrSnapshot(op.Path) {
+			time.Sleep(min(delay, time.Until(end)))
+		}
+		return nil
+	})
+	n.enable(m, d, oneOf(n.random, "before-write-log", "before-sync-log"), fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
+}
+
+// failPoint gives a random fail point an action.
+func (n *nemesis) failPoint(m *machine, d time.Duration, action string) {
+	for range 3 { // most points are rarely reached
+		n.enable(m, d, oneOf(n.random, FailPoints...), action)
+	}
+}
+
+func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
+	if s := m.store(); s != nil {
+		assert.NoError(n.t, s.failPoints.Enable(name, action))
+		time.AfterFunc(d, func() { _ = s.failPoints.Enable(name, "off") })
+	}
+}
+
+// schedule asks the balancer for an operator on a random region. It refuses many, because they are not safe at present.
+func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error)) {
+	regions := n.regions()
+	if len(regions) == 0 {
+		return
+	}
+	i := n.random.IntN(len(regions))
+	_, _ = n.currentScheduler().Schedule(func(s scheduler.State) ([]balance.Operator, error) {
+		return decide(s, &regions[i], &regions[(i+1)%len(regions)])
+	})
+}
+
+// inBackground starts a change that waits for the cluster, and logs its success.
+func (n *nemesis) inBackground(success string, change func(context.Context) bool) {
+	n.running.Go(func() {
+		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
+		defer cancel()
+		if change(ctx) {
+			n.log.Info(success)
+		}
+	})
+}
+
+// loseCalls makes some unary calls to stores fail as if their connection had broken. The store has executed such a request already,
+// or it does so up to five seconds later, when the client has long sent other requests.
+func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
+	random := s.newRandom()
+	return func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		s.mu.Lock()
+		lost, late, delay := random.IntN(100) < percent, random.IntN(3) == 0, randomTime(random, 5*time.Second)
+		s.mu.Unlock()
+		if !lost || !strings.HasPrefix(method, "/tikvpb.") {
+			return send(ctx, method, req, res, conn, opts...)
+		}
+		req, res = proto.Clone(req.(proto.Message)), proto.Clone(res.(proto.Message))
+		if late {
+			time.AfterFunc(delay, func() { _ = send(s.ctx, method, req, res, conn) })
+		} else {
+			_ = send(ctx, method, req, res, conn)
+		}
+		for _, o := range opts {
+			if to, ok := o.(grpc.PeerCallOption); ok {
+				*to.PeerAddr = peer.Peer{Addr: &net.TCPAddr{}} // the request was sent
+			}
+		}
+		return status.Error(codes.Unavailable, "the connection broke")
+	}
+}

@@ -1,0 +1,200 @@
+// The simulation of whole nodes: real clients use a virtual cluster while it suffers random faults. Then the cluster must recover,
+// and what the clients saw must be linearizable and isolated. doc/whole-nodes.md says what is simulated and what replays.
+//
+//	make nodes RUNS=1000
+
+package node
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/kv/sim/workload"
+	"tinykv/raft"
+	"tinykv/scheduler/balance"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "seed of the first run of TestWholeNodes")
+	runs      = flag.Uint64("runs", 2, "number of runs of TestWholeNodes")
+)
+
+// coverageRuns is the number of runs that reach everything in mustHappen.
+const coverageRuns = 100
+
+// mustHappen has lines of the log and outcomes of clients without which the runs show too little.
+var mustHappen = []string{
+	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
+	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done", "old reads failed",
+}
+
+func TestWholeNodes(t *testing.T) {
+	happened := map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			var history workload.History
+			log := inVirtualTime(t, seed, func(c *virtualCluster) { (&simulation{virtualCluster: c, history: &history}).run() })
+			assert.NoError(t, history.Check(traceDir(t))) // in real time, which bounds the checker
+			for _, what := range mustHappen {
+				happened[what] += strings.Count(log, what) + history.Counts()[what]
+			}
+		})
+		if !passed {
+			t.Fatalf("seed %d failed. It chooses the faults, but not the order of goroutines, so repeat it:\n"+
+				"    go test ./kv/node -run '^TestWholeNodes$' -seed %[1]d -runs 1 -count 100 -failfast", seed)
+		}
+	}
+	t.Logf("%d runs: %v", *runs, happened)
+	for _, what := range mustHappen {
+		assert.False(t, *runs >= coverageRuns && happened[what] == 0, "no run has reached %q", what)
+	}
+}
+
+// simulation is one run.
+type simulation struct {
+	*virtualCluster
+	history *workload.History
+	clients []*simulatedClient
+	// maxFault is the longest duration of a fault. In long runs it is above gRPC's keepalive, and the time until a store is down.
+	maxFault time.Duration
+}
+
+func (s *simulation) run() {
+	random := s.newRandom()
+	s.startRandomCluster(random)
+	faultTime := oneOf[time.Duration](random, 10, 10, 15, 15, 20, 40) * time.Second
+	s.maxFault = faultTime * 2 / 3
+	ctx, cancel := context.WithTimeout(s.ctx, faultTime)
+	defer cancel()
+	var actors sync.WaitGroup
+	s.startClients(ctx, random, &actors)
+	faults, changes := newNemesis(s, someOf(random, faultKinds, 0.4)), newNemesis(s, someOf(random, changeKinds, 0.8))
+	changes.kv, _ = s.connect("10.0.3.1", client.Options{})
+	faultPause, changePause := oneOf(random, 1500*time.Millisecond, 4*time.Second), oneOf(random, time.Second/2, 2*time.Second)
+	actors.Go(func() { faults.run(ctx, faultKinds, faultPause) })
+	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })
+	actors.Wait()
+	time.Sleep(time.Until(faults.end))
+	s.log.Info("the faults have ended")
+	s.checkRecovery(random)
+}
+
+// startRandomCluster starts a cluster whose limits are so small that a short run reaches them.
+func (s *simulation) startRandomCluster(random *rand.Rand) {
+	stores, balancing := oneOf(random, 3, 4, 4, 5), balance.Options{DownAfter: oneOf(random, 0, 21*time.Second)}
+	cfg := Config{
+		ReadMode:      oneOf(random, raft.ReadLease, raft.ReadQuorum),
+		LogEntries:    oneOf[uint64](random, 8, 32, 128, 0),
+		RegionMaxKeys: oneOf[uint64](random, 0, 0, 30),
+		With:          someOf(random, extras, 0.3), Without: someOf(random, switches, 0.15),
+	}
+	if random.IntN(4) == 0 {
+		balancing.MaxMergeMiB, balancing.SplitMergeInterval = 20, 5*time.Second
+	}
+	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 10*time.Millisecond, 40*time.Millisecond)
+	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "balance", balancing, "max_delay", s.network.maxDelay)
+	s.start(stores, cfg, balancing)
+}
+
+// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, and that the replicas converge.
+func (s *simulation) checkRecovery(random *rand.Rand) {
+	s.awaitConvergence()
+	kv, _ := s.connect("10.0.3.2", client.Options{})
+	last := workload.Client{History: s.history, ID: len(s.clients), KV: kv, Random: random}
+	ctx, cancel := context.WithTimeout(s.ctx, settleLimit)
+	defer cancel()
+	require.NoError(s.t, last.ReadAll(ctx), "after the faults")
+	for range 3 {
+		require.NoError(s.t, last.Transact(ctx, 0), "after the faults")
+	}
+	s.awaitConvergence()
+}
+
+// simulatedClient is a machine on which one client after the other runs.
+type simulatedClient struct {
+	ip      string
+	sockets atomic.Pointer[sockets]
+	kill    atomic.Pointer[context.CancelFunc]
+}
+
+// startClients starts two raw clients, three with transactions, and two that read old snapshots.
+func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors *sync.WaitGroup) {
+	call := func(ctx context.Context, c *workload.Client) error { return c.Call(ctx) }
+	transact := func(ctx context.Context, c *workload.Client) error {
+		if c.Random.IntN(40) == 0 {
+			return c.Transact(ctx, randomTime(c.Random, s.maxFault))
+		}
+		return c.Transact(ctx, 0)
+	}
+	readOld := func(ctx context.Context, c *workload.Client) error { return c.ReadOld(ctx, time.Second) }
+	lossPercent := oneOf(random, 0, 0, 2, 15)
+	for id, work := range []func(context.Context, *workload.Client) error{call, call, transact, transact, transact, readOld, readOld} {
+		m := &simulatedClient{ip: fmt.Sprint("10.0.2.", id+1)}
+		s.clients = append(s.clients, m)
+		opts := client.Options{Batch: random.IntN(3) == 0, FollowerReads: random.IntN(4) == 0, Seed: random.Uint64()}
+		opts.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(s.loseCalls(lossPercent))}
+		c := &workload.Client{History: s.history, ID: id, Random: s.newRandom()}
+		actors.Go(func() {
+			for ctx.Err() == nil {
+				s.runClient(ctx, m, opts, c, work)
+			}
+		})
+	}
+}
+
+// runClient runs a client until it is killed or ctx ends. It works in bursts, so that its calls meet those of others.
+func (s *simulation) runClient(
+	ctx context.Context, m *simulatedClient, opts client.Options, c *workload.Client, work func(context.Context, *workload.Client) error,
+) {
+	ctx, kill := context.WithCancel(ctx)
+	defer kill()
+	var sockets *sockets
+	c.KV, sockets = s.connect(m.ip, opts)
+	defer c.KV.Close()
+	defer sockets.closeAll() // its last transactions keep their locks
+	m.sockets.Store(sockets)
+	m.kill.Store(&kill)
+	for every(ctx, untilBurst()) {
+		for range 1 + c.Random.IntN(3) {
+			limit, cancel := context.WithTimeout(ctx, oneOf(c.Random, time.Second, 5*time.Second, 30*time.Second, 30*time.Second))
+			if err := work(limit, c); err != nil {
+				s.log.Info("call failed", "process", m.ip, "err", err)
+			}
+			cancel()
+		}
+	}
+}
+
+// burstInterval is the time between two bursts of the clients' calls.
+const burstInterval = 700 * time.Millisecond
+
+func untilBurst() time.Duration {
+	return time.Until(time.Now().Truncate(burstInterval).Add(burstInterval))
+}
+
+func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+// someOf returns each name with a probability.
+func someOf[T any](random *rand.Rand, named map[string]T, probability float64) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(named)), func(string) bool { return random.Float64() >= probability })
+}
+
+// randomTime returns a time up to limit. Short times are more likely than long ones.
+func randomTime(random *rand.Rand, limit time.Duration) time.Duration {
+	x := random.Float64()
+	return time.Duration(x * x * x * float64(limit))
+}

@@ -1,0 +1,50 @@
+// What a node takes from the operating system. The simulation of whole nodes replaces all of it: see simulation_test.go.
+
+package node
+
+import (
+	"net"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/engine/open"
+)
+
+// system is the files, the network, the clock and the process of a node. Badger and the scheduler of a standalone store always use
+// the real ones.
+type system struct {
+	fs     vfs.FS
+	listen func(network, addr string) (net.Listener, error)
+	dial   []grpc.DialOption
+	clock  func() time.Duration // see raftstore.Options; nil: the machine's
+	fatal  func(error)          // see pebble.Options; nil: it ends the process
+	crash  func()               // ends the process as kill -9 does
+}
+
+var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: func() {
+	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Kill() == nil {
+		select {} // the signal may take a moment
+	}
+	os.Exit(1)
+}}
+
+// diskSpace returns the size of the disk that holds path, and its free space, in bytes; zeros if they are unknown.
+func (s system) diskSpace(path string) (capacity, available uint64) {
+	usage, _ := s.fs.GetDiskUsage(path)
+	return usage.TotalBytes, usage.AvailBytes
+}
+
+// dialOptions returns the options of all gRPC connections that the node makes.
+func (c *Config) dialOptions() []grpc.DialOption {
+	return slices.Concat(c.TLS.DialOptions(), c.system.dial)
+}
+
+// engineOptions adds what all engines of the node have in common.
+func (c *Config) engineOptions(o open.Options) open.Options {
+	o.FS, o.Fatal, o.Logger = c.system.fs, c.system.fatal, c.Logger
+	return o
+}

@@ -1,0 +1,475 @@
+// Clusters of whole nodes in virtual time (testing/synctest). Each node gets a system that is simulated: sockets in memory, and a
+// file system that knows what was synced. A minute of such a cluster takes a fraction of a second.
+//
+//	inVirtualTime(t, 1, func(c *virtualCluster) {
+//		c.start(3, Config{}, balance.Options{})
+//		kv, _ := c.connect("10.0.2.1", client.Options{})
+//		c.network.isolate(c.machines[0].ip, time.Minute)
+//		...
+//	})
+//
+// Go can't kill goroutines. So a crash takes the sockets from a process, and gives the next process a copy of its disk. The old node
+// is then closed, and nothing that it does can be observed.
+//
+// Virtual time advances only while all goroutines wait, and a wait for a mutex doesn't count. So a run hangs if a goroutine sleeps or
+// waits for the network while it holds a mutex that another one wants.
+
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/kv/sys/failpoint"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	scheduler "tinykv/scheduler/server"
+)
+
+const (
+	schedulerIP   = "10.0.0.1"
+	schedulerAddr = schedulerIP + ":2379"
+	// settleLimit bounds how long a cluster without faults may take to repair itself, in virtual time.
+	settleLimit = 3 * time.Minute
+)
+
+// virtualCluster is a scheduler with its records in memory, and machines that run stores.
+type virtualCluster struct {
+	t        *testing.T
+	ctx      context.Context // ends with the test
+	seed     uint64
+	streams  atomic.Uint64 // counts the calls of newRandom
+	network  *network
+	machines []*machine
+	running  sync.WaitGroup // all goroutines of the test; they end with ctx
+
+	log     *slog.Logger
+	logText bytes.Buffer // of all processes; guarded by the handler of log
+
+	mu               sync.Mutex // guards all below
+	schedulerOptions scheduler.Options
+	scheduler        *scheduler.Server
+	schedulerSockets *sockets
+}
+
+// inVirtualTime runs a test with an empty cluster, and returns the log. If the test fails, the log is saved, too.
+func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log string) {
+	t.Cleanup(func() {
+		if file := filepath.Join(traceDir(t), "log"); t.Failed() {
+			require.NoError(t, errors.Join(os.MkdirAll(traceDir(t), 0o755), os.WriteFile(file, []byte(log), 0o644)))
+			t.Log("the log of all processes and faults:", file)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(context.Background())
+		c := &virtualCluster{t: t, ctx: ctx, seed: seed}
+		c.log, c.network = slog.New(slog.NewTextHandler(&c.logText, nil)), newNetwork(c.newRandom())
+		defer func() {
+			cancel()
+			c.running.Wait()
+			c.stopScheduler()
+			time.Sleep(time.Minute) // gRPC ends some goroutines by a timer
+			log = c.logText.String()
+		}()
+		test(c)
+	})
+	return log
+}
+
+// traceDir is the directory for the files of a failure.
+func traceDir(t *testing.T) string {
+	return filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-"))
+}
+
+// newRandom returns a source for one goroutine.
+func (c *virtualCluster) newRandom() *rand.Rand {
+	return rand.New(rand.NewPCG(c.seed, c.streams.Add(1)))
+}
+
+// start starts the scheduler and the stores, and waits until the first region has its replicas. It sets the directory and the
+// addresses in cfg.
+func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options) {
+	c.schedulerOptions = scheduler.Options{Member: scheduler.NewMemory("http://" + schedulerAddr), Balance: balancing}
+	c.startScheduler()
+	for i := range stores {
+		m := &machine{c: c, ip: fmt.Sprint("10.0.1.", i+1), random: c.newRandom(), disk: vfs.NewCrashableMem()}
+		cfg.DataDir, cfg.Addr, cfg.StatusAddr = "/data", m.ip+":20160", m.ip+":20180"
+		cfg.Schedulers, cfg.Faults = []string{schedulerAddr}, true
+		m.cfg = cfg
+		c.machines = append(c.machines, m)
+		c.running.Go(m.supervise)
+	}
+	c.awaitConvergence()
+}
+
+func (c *virtualCluster) startScheduler() {
+	sockets, opts := c.network.newSockets(schedulerIP), c.schedulerOptions
+	opts.Logger, opts.DialOptions = c.log.With("process", "scheduler"), sockets.dialOptions()
+	lis, err := sockets.listen("tcp", schedulerAddr)
+	require.NoError(c.t, err)
+	s, err := scheduler.New(context.Background(), opts)
+	require.NoError(c.t, err)
+	go func() { _ = s.Serve(lis) }()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.scheduler, c.schedulerSockets, c.schedulerOptions.Recover = s, sockets, nil
+}
+
+func (c *virtualCluster) stopScheduler() {
+	if c.scheduler != nil {
+		c.schedulerSockets.closeAll()
+		assert.NoError(c.t, c.scheduler.Close(context.Background()))
+	}
+}
+
+// loseSchedulerRecords stops the scheduler. The next one starts without records, as with --recover-cluster.
+func (c *virtualCluster) loseSchedulerRecords() {
+	c.stopScheduler()
+	c.schedulerOptions.Member = scheduler.NewMemory("http://" + schedulerAddr)
+	// Timestamps may be ahead of the clock by the window that the scheduler saves at a time.
+	c.schedulerOptions.Recover = &scheduler.Recovery{ClusterID: c.scheduler.ClusterID(), After: time.Now().Add(time.Minute)}
+}
+
+func (c *virtualCluster) currentScheduler() *scheduler.Server {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.scheduler
+}
+
+// connect returns a client on a machine, and its sockets. The end of the test closes it.
+func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client, *sockets) {
+	sockets := c.network.newSockets(ip)
+	opts.Scheduler, opts.Connections, opts.DialOptions = []string{schedulerAddr}, 1, append(sockets.dialOptions(), opts.DialOptions...)
+	kv, err := client.New(opts)
+	require.NoError(c.t, err)
+	c.running.Go(func() {
+		<-c.ctx.Done()
+		_ = kv.Close()
+	})
+	return kv, sockets
+}
+
+// machine has a disk, and runs one process of a store after the other.
+type machine struct {
+	c   *virtualCluster
+	ip  string
+	cfg Config
+
+	mu       sync.Mutex // guards all below
+	random   *rand.Rand
+	disk     *vfs.MemFS
+	process  *process      // nil: the machine is down
+	downtime time.Duration // between the end of a process and the start of the next one
+	storeID  uint64        // 0: it has never started
+	lastErr  error         // of the last Start
+	// onDisk is called before each operation of the disk, unless it is nil. It may wait, crash the process, or return an error.
+	onDisk func(p *process, op errorfs.Op) error
+}
+
+// process is one life of a store.
+type process struct {
+	*machine
+	sockets *sockets
+	alive   context.Context
+	end     context.CancelFunc
+	node    atomic.Pointer[Node] // nil: it is starting
+	stop    chan struct{}        // asks for a clean stop
+}
+
+// errDisk is the error of a disk that a test makes fail.
+var errDisk = errors.New("injected error of the disk")
+
+// supervise starts the store again whenever it has ended.
+func (m *machine) supervise() {
+	for m.c.ctx.Err() == nil {
+		p := &process{machine: m, sockets: m.c.network.newSockets(m.ip), stop: make(chan struct{}, 1)}
+		p.alive, p.end = context.WithCancel(context.Background())
+		m.mu.Lock()
+		m.process, m.downtime = p, time.Second
+		disk := m.disk
+		m.mu.Unlock()
+		m.c.running.Go(func() { p.run(disk) })
+		select {
+		case <-p.alive.Done():
+		case <-m.c.ctx.Done():
+			p.kill()
+		}
+		m.mu.Lock()
+		downtime := m.downtime
+		m.mu.Unlock()
+		every(m.c.ctx, downtime)
+	}
+}
+
+// run does what "kv serve" does.
+func (p *process) run(disk *vfs.MemFS) {
+	defer p.kill()
+	cfg, started := p.cfg, time.Now()
+	cfg.Logger = slog.New(whileAlive{p.c.log.With("process", p.ip).Handler(), p.alive})
+	cfg.system = system{
+		fs: errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), listen: p.sockets.listen, dial: p.sockets.dialOptions(),
+		clock: func() time.Duration { return time.Since(started) }, crash: p.losePower,
+		fatal: func(err error) { p.exit(err); p.losePower() },
+	}
+	n, err := Start(p.alive, cfg)
+	if p.alive.Err() == nil {
+		p.recordStart(n, err)
+	}
+	if err != nil {
+		return
+	}
+	p.node.Store(n)
+	select {
+	case <-p.alive.Done():
+	case <-p.stop:
+	case err := <-n.Err():
+		p.exit(err)
+		p.kill()
+	}
+	limit, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if err := n.Close(limit); err != nil {
+		p.exit(err)
+	}
+}
+
+// recordStart checks that a machine always has the same store. Start may fail, for example without a scheduler, but not for ever.
+func (p *process) recordStart(n *Node, err error) {
+	p.c.log.Info("store started", "process", p.ip, "err", err)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lastErr = err; err == nil {
+		p.storeID = cmp.Or(p.storeID, n.StoreID())
+		assert.Equal(p.c.t, p.storeID, n.StoreID(), "machine %s has lost its data directory", p.ip)
+	}
+}
+
+// exit checks the error with which a store ends.
+func (p *process) exit(err error) {
+	if p.alive.Err() != nil {
+		return
+	}
+	p.c.log.Info("store failed", "process", p.ip, "err", err)
+	if !errors.Is(err, errDisk) && !errors.Is(err, failpoint.ErrInjected) {
+		p.c.t.Errorf("the store on %s has failed although its disk works: %v", p.ip, err)
+	}
+}
+
+// kill ends the process. All that it has written reaches the disk.
+func (p *process) kill() { p.crash(100) }
+
+// losePower ends the process. A random part of what it has not synced reaches the disk.
+func (p *process) losePower() {
+	p.mu.Lock()
+	percent := []int{0, 0, 50, 90}[p.random.IntN(4)]
+	p.mu.Unlock()
+	p.crash(percent)
+}
+
+func (p *process) crash(keptPercent int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.process != p {
+		return
+	}
+	p.c.log.Info("store ended", "process", p.ip, "percent_of_unsynced_kept", keptPercent)
+	p.process = nil
+	p.end()
+	p.sockets.closeAll() // first, so that it can't acknowledge a write that the copy misses
+	p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keptPercent, RNG: p.random})
+}
+
+func (p *process) beforeDiskOperation(op errorfs.Op) error {
+	p.mu.Lock()
+	hook, alive := p.onDisk, p.process == p
+	p.mu.Unlock()
+	if hook == nil || !alive {
+		return nil
+	}
+	return hook(p, op)
+}
+
+func (m *machine) setOnDisk(hook func(p *process, op errorfs.Op) error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.onDisk = hook
+}
+
+// takeDown calls end with the process, if there is one, and keeps the machine down for d afterwards.
+func (m *machine) takeDown(d time.Duration, end func(*process)) {
+	m.mu.Lock()
+	p := m.process
+	m.downtime = d
+	m.mu.Unlock()
+	if p != nil {
+		end(p)
+	}
+}
+
+// terminate asks the process to stop, as SIGTERM does.
+func (p *process) terminate() {
+	select {
+	case p.stop <- struct{}{}:
+	default:
+	}
+}
+
+// store returns the store that runs on the machine, or nil.
+func (m *machine) store() *replicatedStore {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process == nil || m.process.node.Load() == nil {
+		return nil
+	}
+	return m.process.node.Load().storage.(*replicatedStore)
+}
+
+// whileAlive drops what a process logs after its end.
+type whileAlive struct {
+	slog.Handler
+	alive context.Context
+}
+
+func (h whileAlive) Enabled(ctx context.Context, level slog.Level) bool {
+	return h.alive.Err() == nil && h.Handler.Enabled(ctx, level)
+}
+
+func (h whileAlive) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return whileAlive{h.Handler.WithAttrs(attrs), h.alive}
+}
+
+// regions returns the regions that the scheduler knows, in the order of their keys.
+func (c *virtualCluster) regions() (regions []cluster.RegionInfo) {
+	_ = c.currentScheduler().Inspect(func(s scheduler.State) error { // a scheduler that has stopped knows none
+		regions = s.Cluster.ScanRegions(region.Range{}, math.MaxInt)
+		return nil
+	})
+	return regions
+}
+
+// awaitConvergence fails the test unless the cluster soon passes checkConverged.
+func (c *virtualCluster) awaitConvergence() {
+	c.t.Helper()
+	err := c.checkConverged()
+	for end := time.Now().Add(settleLimit); err != nil && time.Now().Before(end); err = c.checkConverged() {
+		time.Sleep(500 * time.Millisecond)
+	}
+	require.NoError(c.t, err, "after %v without faults", settleLimit)
+}
+
+// checkConverged returns an error unless all of this holds. All stores run. The scheduler's regions cover all keys, and each has a
+// leader and the right number of voters. The replicas of a region are equal. No store has another replica, or data outside its
+// replicas.
+func (c *virtualCluster) checkConverged() error {
+	synctest.Wait()
+	regions, replicas := c.regions(), map[uint64][]replicaState{}
+	for _, m := range c.machines {
+		states, err := m.replicas()
+		if err != nil {
+			return fmt.Errorf("machine %s: %w", m.ip, err)
+		}
+		for _, s := range states {
+			if !slices.ContainsFunc(regions, func(r cluster.RegionInfo) bool { return slices.Contains(r.Region.Peers, s.Peer) }) {
+				return fmt.Errorf("machine %s has a peer that the scheduler doesn't know: %+v", m.ip, s.View)
+			}
+			replicas[s.Region.ID] = append(replicas[s.Region.ID], s)
+		}
+	}
+	var next []byte
+	for _, r := range regions {
+		if !bytes.Equal(r.Region.Range.Start, next) {
+			return fmt.Errorf("the scheduler knows no region at %q", next)
+		}
+		next = r.Region.Range.End
+		if err := checkReplicas(&r, replicas[r.Region.ID], cmp.Or(c.schedulerOptions.Balance.Replicas, 3)); err != nil {
+			return fmt.Errorf("%w: the scheduler has %+v, and the stores have %+v", err, r, replicas[r.Region.ID])
+		}
+	}
+	if len(regions) == 0 || len(next) > 0 {
+		return fmt.Errorf("the scheduler knows no region at %q", next)
+	}
+	return nil
+}
+
+func checkReplicas(r *cluster.RegionInfo, replicas []replicaState, want int) error {
+	if len(r.Region.Peers) != want || len(replicas) != want {
+		return fmt.Errorf("region %d should have %d replicas", r.Region.ID, want)
+	}
+	for _, s := range replicas {
+		switch {
+		case s.Region.Epoch != r.Region.Epoch || len(s.Learners) > 0 || s.Joint != nil || s.Installing:
+			return fmt.Errorf("region %d is still changing", r.Region.ID)
+		case s.Peer == r.Leader && !s.Leads() || r.Leader == region.Peer{}:
+			return fmt.Errorf("the scheduler doesn't know the leader of region %d", r.Region.ID)
+		case s.Applied != replicas[0].Applied || s.checksum != replicas[0].checksum:
+			return fmt.Errorf("the replicas of region %d differ", r.Region.ID)
+		}
+	}
+	return nil
+}
+
+type replicaState struct {
+	replica.View
+	checksum uint64
+}
+
+// replicas returns the replicas of the machine's store. It is an error if the store doesn't run, or has data outside of them.
+func (m *machine) replicas() (states []replicaState, err error) {
+	s := m.store()
+	if s == nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return nil, fmt.Errorf("the store doesn't run; its last start returned %v", m.lastErr)
+	}
+	data, err := s.membership.data.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer data.Close()
+	for _, v := range s.Views() {
+		sum, err := replica.ChecksumOf(context.Background(), data, v.Region.Range)
+		if err != nil {
+			return nil, err
+		}
+		states = append(states, replicaState{v, sum})
+	}
+	for _, cf := range engine.ClientCFs {
+		it, err := data.Iterator(cf, engine.IterOptions{})
+		if err != nil {
+			return nil, err
+		}
+		for ok := it.First(); ok && err == nil; ok = it.Next() {
+			if !slices.ContainsFunc(states, func(s replicaState) bool { return s.Region.Range.Contains(it.Key()) }) {
+				err = fmt.Errorf("none of its replicas has its key %q in %v", it.Key(), cf)
+			}
+		}
+		if err = errors.Join(err, it.Close()); err != nil {
+			return nil, err
+		}
+	}
+	return states, nil
+}

@@ -1,0 +1,290 @@
+// The network of a virtual cluster. It behaves as TCP does: a connection delivers its bytes in order, however late, or it breaks.
+// So a partition holds bytes back, and messages are lost only with their connection.
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc"
+)
+
+// minDelay keeps a retry without a pause from stopping virtual time.
+const minDelay = 50 * time.Microsecond
+
+// network connects machines, which are named by their IP addresses.
+type network struct {
+	mu        sync.Mutex // guards all below, and all sockets, listeners and connections
+	random    *rand.Rand
+	maxDelay  time.Duration
+	cutUntil  map[link]time.Time
+	listeners map[string]*virtualListener // by address
+}
+
+// link is one direction between two machines.
+type link struct{ from, to string }
+
+// anyMachine in a link stands for all machines.
+const anyMachine = "*"
+
+func newNetwork(random *rand.Rand) *network {
+	return &network{random: random, cutUntil: map[link]time.Time{}, listeners: map[string]*virtualListener{}}
+}
+
+// cut holds back what is sent on a link from now on, for d.
+func (n *network) cut(from, to string, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cutUntil[link{from, to}] = later(n.cutUntil[link{from, to}], time.Now().Add(d))
+}
+
+// isolate cuts all links of a machine for d.
+func (n *network) isolate(machine string, d time.Duration) {
+	n.cut(machine, anyMachine, d)
+	n.cut(anyMachine, machine, d)
+}
+
+// arrival returns when bytes that are sent now arrive. It needs mu.
+func (n *network) arrival(from, to string) time.Time {
+	at := time.Now()
+	for _, l := range []link{{from, to}, {from, anyMachine}, {anyMachine, to}} {
+		at = later(at, n.cutUntil[l])
+	}
+	return at.Add(minDelay + time.Duration(n.random.Int64N(int64(n.maxDelay)+1)))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// sockets are the listeners and connections of a process.
+type sockets struct {
+	*network
+	machine string
+	closed  bool // the process has ended
+	conns   map[*virtualConn]bool
+}
+
+func (n *network) newSockets(machine string) *sockets {
+	return &sockets{network: n, machine: machine, conns: map[*virtualConn]bool{}}
+}
+
+// closeAll closes all sockets, as the end of their process does.
+func (s *sockets) closeAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	for c := range s.conns {
+		c.close()
+	}
+	for _, l := range s.listeners {
+		if l.owner == s {
+			l.close()
+		}
+	}
+}
+
+// resetAll breaks all connections, and loses the bytes that are on their way.
+func (s *sockets) resetAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		for _, end := range []*virtualConn{c, c.peer} {
+			end.broken, end.inbox = syscall.ECONNRESET, nil
+			end.signal()
+		}
+	}
+}
+
+func (s *sockets) dialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithContextDialer(s.dial)}
+}
+
+func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
+	to, _, _ := net.SplitHostPort(addr)
+	s.mu.Lock()
+	answered := later(s.arrival(s.machine, to), s.arrival(to, s.machine))
+	s.mu.Unlock()
+	if !every(ctx, time.Until(answered)) {
+		return nil, ctx.Err()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.listeners[addr]
+	if l == nil || s.closed {
+		return nil, syscall.ECONNREFUSED
+	}
+	near, far := &virtualConn{owner: s, wake: make(chan struct{}, 1)}, &virtualConn{owner: l.owner, wake: make(chan struct{}, 1)}
+	near.peer, far.peer = far, near
+	select {
+	case l.backlog <- far:
+		s.conns[near], l.owner.conns[far] = true, true
+		return near, nil
+	default:
+		return nil, syscall.ECONNREFUSED
+	}
+}
+
+func (s *sockets) listen(_, addr string) (net.Listener, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.listeners[addr] != nil {
+		return nil, syscall.EADDRINUSE
+	}
+	s.listeners[addr] = &virtualListener{owner: s, addr: addr, backlog: make(chan *virtualConn, 128)}
+	return s.listeners[addr], nil
+}
+
+type virtualListener struct {
+	owner   *sockets
+	addr    string
+	backlog chan *virtualConn
+}
+
+func (l *virtualListener) Accept() (net.Conn, error) {
+	if c, open := <-l.backlog; open {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l *virtualListener) Close() error {
+	l.owner.mu.Lock()
+	defer l.owner.mu.Unlock()
+	l.close()
+	return nil
+}
+
+func (l *virtualListener) close() {
+	if l.owner.listeners[l.addr] != l {
+		return
+	}
+	delete(l.owner.listeners, l.addr)
+	close(l.backlog)
+	for c := range l.backlog {
+		c.close()
+	}
+}
+
+func (l *virtualListener) Addr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(l.addr))
+}
+
+// virtualConn is one end of a connection. A write never waits.
+type virtualConn struct {
+	owner    *sockets
+	peer     *virtualConn
+	inbox    []packet
+	broken   error     // why this end can't be used any more
+	deadline time.Time // of reads
+	wake     chan struct{}
+}
+
+// packet is the bytes of a write, or without bytes the end of the connection.
+type packet struct {
+	data    []byte
+	arrives time.Time
+}
+
+func (c *virtualConn) signal() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (c *virtualConn) send(data []byte) {
+	if c.broken == nil && c.peer.broken == nil {
+		c.peer.inbox = append(c.peer.inbox, packet{data, c.owner.arrival(c.owner.machine, c.peer.owner.machine)})
+		c.peer.signal()
+	}
+}
+
+func (c *virtualConn) Write(p []byte) (int, error) {
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	if c.broken != nil || len(p) == 0 {
+		return 0, c.broken
+	}
+	c.send(bytes.Clone(p))
+	return len(p), nil
+}
+
+func (c *virtualConn) Read(p []byte) (int, error) {
+	for {
+		n, next, err := c.tryRead(p)
+		if n > 0 || err != nil || len(p) == 0 {
+			return n, err
+		}
+		var timeout <-chan time.Time
+		if !next.IsZero() {
+			timeout = time.After(time.Until(next))
+		}
+		select {
+		case <-c.wake:
+		case <-timeout:
+		}
+	}
+}
+
+// tryRead reads what has arrived. If that is nothing, it returns the time of the next attempt, which is zero if there is no such time.
+func (c *virtualConn) tryRead(p []byte) (n int, next time.Time, err error) {
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	switch now := time.Now(); {
+	case c.broken != nil:
+		return 0, next, c.broken
+	case !c.deadline.IsZero() && !now.Before(c.deadline):
+		return 0, next, os.ErrDeadlineExceeded
+	case len(c.inbox) == 0 || !c.deadline.IsZero() && c.deadline.Before(c.inbox[0].arrives):
+		return 0, c.deadline, nil
+	case now.Before(c.inbox[0].arrives):
+		return 0, c.inbox[0].arrives, nil
+	case c.inbox[0].data == nil:
+		return 0, next, io.EOF
+	}
+	n = copy(p, c.inbox[0].data)
+	if c.inbox[0].data = c.inbox[0].data[n:]; len(c.inbox[0].data) == 0 {
+		c.inbox = c.inbox[1:]
+	}
+	return n, next, nil
+}
+
+func (c *virtualConn) Close() error {
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	c.close()
+	return nil
+}
+
+func (c *virtualConn) close() {
+	c.send(nil)
+	c.broken = net.ErrClosed
+	c.signal()
+	delete(c.owner.conns, c)
+}
+
+func (c *virtualConn) SetReadDeadline(t time.Time) error {
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	c.deadline = t
+	c.signal()
+	return nil
+}
+
+func (c *virtualConn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
+func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil }
+func (c *virtualConn) LocalAddr() net.Addr              { return &net.TCPAddr{IP: net.ParseIP(c.owner.machine)} }
+func (c *virtualConn) RemoteAddr() net.Addr             { return c.peer.LocalAddr() }

@@ -1,0 +1,101 @@
+// History: what all clients did and saw.
+
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"github.com/anishathalye/porcupine"
+
+	"tinykv/kv/client"
+	"tinykv/kv/sim/isolation"
+	"tinykv/kv/txn/mvcc/memcomparable"
+)
+
+// Keys is the number of keys that raw calls share. Transactions use as many at a time.
+const Keys = 8
+
+func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
+
+// SplitKey returns a region boundary between the keys that the clients use.
+func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(random.IntN(Keys))) }
+
+// History is the calls and transactions of all clients. The zero value is empty. Its methods may be called from any goroutine.
+type History struct {
+	// counter is the clock, and the source of unique values. In virtual time a real clock shows the same time for many events.
+	counter atomic.Int64
+
+	mu           sync.Mutex // guards all below
+	operations   []porcupine.Operation
+	transactions []isolation.Transaction
+	counts       map[string]int
+}
+
+func (h *History) next() int64 { return h.counter.Add(1) }
+
+// Counts returns how many calls and transactions had which outcome, such as "raw calls done" or "transactions unknown".
+func (h *History) Counts() map[string]int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.counts)
+}
+
+// count counts the outcome of a call, and returns its error.
+func (h *History) count(what string, err error) error {
+	outcome := " failed"
+	switch {
+	case err == nil:
+		outcome = " done"
+	case errors.Is(err, client.ErrUndetermined):
+		outcome = " unknown"
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.counts == nil {
+		h.counts = map[string]int{}
+	}
+	h.counts[what+outcome]++
+	return err
+}
+
+// Check returns an error unless the raw calls are linearizable and the transactions are possible under snapshot isolation. If they
+// are not linearizable, it draws them as a page in dir. Call it after all clients have ended.
+func (h *History) Check(dir string) error {
+	errs := []error{h.checkCalls(dir)}
+	for _, a := range isolation.Check(h.transactions) {
+		if !a.Allowed {
+			errs = append(errs, errors.New(a.String()))
+			break // the others usually have the same cause
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Client adds to a History. One goroutine may use it at a time. Its methods return the errors of KV.
+type Client struct {
+	*History
+	ID     int // a small number: its row in the picture of a history
+	KV     *client.Client
+	Random *rand.Rand
+}
+
+// ReadAll reads all keys that were used.
+func (c *Client) ReadAll(ctx context.Context) error {
+	if err := c.scan(ctx, 0, Keys); err != nil {
+		return err
+	}
+	return c.run(ctx, func(t *transaction) error {
+		for generation := range c.generation() + 1 {
+			if err := t.batchGet(ctx, txnKeys(generation)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

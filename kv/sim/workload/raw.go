@@ -1,0 +1,165 @@
+// Raw calls, and the check that they are linearizable. A call on several keys is an operation on each.
+
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"tinykv/kv/client"
+)
+
+// operation is a call on one key. The value "" means that the key has none.
+type operation struct {
+	key           int
+	reads, writes bool // a swap does both, unless it has failed
+	read, written string
+	unknown       bool // the client doesn't know the outcome
+}
+
+// Call makes a random raw call.
+func (c *Client) Call(ctx context.Context) error {
+	key, kv := c.Random.IntN(Keys), c.KV.Raw()
+	put := operation{key: key, writes: true, written: fmt.Sprint(c.next())}
+	var err error
+	switch called, n := c.next(), c.Random.IntN(20); {
+	case n < 7:
+		err = c.record(called, kv.Put(ctx, rawKey(key), []byte(put.written)), put)
+	case n < 8:
+		err = c.record(called, kv.Delete(ctx, rawKey(key)), operation{key: key, writes: true})
+	case n < 11:
+		err = c.swap(ctx, put)
+	case n < 13:
+		err = c.scan(ctx, key, key+1+c.Random.IntN(Keys-key))
+	default:
+		_, err = c.get(ctx, key)
+	}
+	return c.count("raw calls", err)
+}
+
+// record adds the operations of a call that has just returned err, and returns err. A write with an unknown outcome may take effect
+// at any later time.
+func (c *Client) record(called int64, err error, ops ...operation) error {
+	returned := c.next()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, op := range ops {
+		if op.unknown = op.writes && errors.Is(err, client.ErrUndetermined); op.unknown {
+			returned = math.MaxInt64
+		} else if err != nil {
+			continue
+		}
+		c.operations = append(c.operations, porcupine.Operation{ClientId: c.ID, Input: op, Call: called, Return: returned})
+	}
+	return err
+}
+
+func (c *Client) get(ctx context.Context, key int) (string, error) {
+	called := c.next()
+	value, _, err := c.KV.Raw().Get(ctx, rawKey(key))
+	return string(value), c.record(called, err, operation{key: key, reads: true, read: string(value)})
+}
+
+// swap reads a key, and carries out a put if the key still has that value.
+func (c *Client) swap(ctx context.Context, put operation) error {
+	expected, err := c.get(ctx, put.key)
+	if err != nil {
+		return err
+	}
+	called := c.next()
+	got, err := c.KV.Raw().CompareAndSwap(ctx, client.Swap{
+		Key: rawKey(put.key), ExpectAbsent: expected == "", Expected: []byte(expected), Value: []byte(put.written),
+	})
+	put.reads, put.read = true, expected
+	if err == nil && !got.Succeed {
+		put = operation{key: put.key, reads: true, read: string(got.Previous)}
+	}
+	return c.record(called, err, put)
+}
+
+// scan reads the keys from first, inclusive, to end, exclusive.
+func (c *Client) scan(ctx context.Context, first, end int) error {
+	opts := client.ScanOptions{Start: rawKey(first), End: rawKey(end)}
+	if c.Random.IntN(2) == 0 {
+		opts = client.ScanOptions{Start: opts.End, End: opts.Start, Reverse: true}
+	}
+	called := c.next()
+	pairs, err := c.KV.Raw().Scan(ctx, opts, Keys)
+	values := map[string]string{}
+	for _, p := range pairs {
+		values[string(p.Key)] += string(p.Value) // a key that comes twice gets a value that was never written
+	}
+	var ops []operation
+	for key := first; key < end; key++ {
+		ops = append(ops, operation{key: key, reads: true, read: values[string(rawKey(key))]})
+	}
+	return c.record(called, err, ops...)
+}
+
+// register is the specification of a key. The state is its value.
+var register = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, _ any) (bool, any) {
+		switch op := input.(operation); {
+		case op.reads && op.read != state:
+			return op.unknown, state // the swap has failed
+		case op.writes:
+			return true, op.written
+		}
+		return true, state
+	},
+	DescribeOperation: func(input, _ any) string {
+		switch op := input.(operation); {
+		case !op.writes:
+			return fmt.Sprintf("get %q", op.read)
+		case op.reads:
+			return fmt.Sprintf("swap %q for %q", op.read, op.written)
+		default:
+			return fmt.Sprintf("put %q", op.written)
+		}
+	},
+	DescribeState: func(state any) string { return fmt.Sprintf("%q", state) },
+}
+
+// checkLimit bounds the check of a key, which usually takes milliseconds.
+const checkLimit = 5 * time.Minute
+
+func (h *History) checkCalls(dir string) error {
+	for key := range Keys {
+		ops := h.relevant(key)
+		switch porcupine.CheckOperationsTimeout(register, ops, checkLimit) {
+		case porcupine.Unknown:
+			return fmt.Errorf("porcupine could not check the %d calls on %s within %v", len(ops), rawKey(key), checkLimit)
+		case porcupine.Illegal:
+			_, info := porcupine.CheckOperationsVerbose(register, ops, checkLimit)
+			page := filepath.Join(dir, "history.html")
+			return errors.Join(fmt.Errorf("the calls on %s are not linearizable: see %s", rawKey(key), page),
+				os.MkdirAll(dir, 0o755), porcupine.VisualizePath(register, info, page))
+		}
+	}
+	return nil
+}
+
+// relevant returns the operations on a key. It leaves out writes with an unknown outcome whose value was never read: they can't
+// matter, and each doubles the work of porcupine.
+func (h *History) relevant(key int) (ops []porcupine.Operation) {
+	read := map[string]bool{}
+	for _, o := range h.operations {
+		if op := o.Input.(operation); op.key == key && op.reads {
+			read[op.read] = true
+		}
+	}
+	for _, o := range h.operations {
+		if op := o.Input.(operation); op.key == key && (!op.unknown || read[op.written]) {
+			ops = append(ops, o)
+		}
+	}
+	return ops
+}

@@ -1,0 +1,193 @@
+// Transactions on lists and registers: see package isolation.
+
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"tinykv/kv/client"
+	"tinykv/kv/sim/isolation"
+)
+
+// generationTransactions is the number of transactions after which the clients move on to new keys, so that lists stay short.
+const generationTransactions = 1000
+
+func (h *History) generation() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.transactions) / generationTransactions
+}
+
+// txnKeys returns the keys of a generation, in order. Each begins with a raw key, so a SplitKey separates them, too.
+func txnKeys(generation int) (keys []string) {
+	for i := range Keys {
+		kind := "list"
+		if i%4 == 3 {
+			kind = "register"
+		}
+		keys = append(keys, fmt.Sprintf("%s/%d/%s", rawKey(i), generation, kind))
+	}
+	return keys
+}
+
+// transaction is a transaction of a client that records its operations.
+type transaction struct {
+	*client.Txn
+	history *History
+	record  isolation.Transaction
+	locks   bool // it locks each key before it reads it
+}
+
+func (c *Client) newTransaction(txn *client.Txn, begin int64) *transaction {
+	return &transaction{Txn: txn, history: c.History, record: isolation.Transaction{
+		Name: fmt.Sprintf("client %d at %d", c.ID, txn.StartTS()), Begin: begin, Outcome: isolation.Aborted,
+	}}
+}
+
+func (t *transaction) end(outcome isolation.Outcome) {
+	t.record.Outcome, t.record.End = outcome, t.history.next()
+	t.history.mu.Lock()
+	defer t.history.mu.Unlock()
+	t.history.transactions = append(t.history.transactions, t.record)
+}
+
+// run runs a transaction until it has no conflict. Each attempt is a transaction of the history.
+func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
+	begin := c.next()
+	var attempt *transaction
+	err := c.KV.Run(ctx, func(txn *client.Txn) error {
+		if attempt != nil {
+			attempt.end(isolation.Aborted)
+		}
+		attempt = c.newTransaction(txn, begin)
+		return ops(attempt)
+	})
+	switch {
+	case err == nil:
+		attempt.end(isolation.Committed)
+	case attempt != nil && errors.Is(err, client.ErrUndetermined):
+		attempt.end(isolation.Unknown)
+	case attempt != nil:
+		attempt.end(isolation.Aborted)
+	}
+	return err
+}
+
+// Transact reads and writes up to four keys in a transaction with a random commit mode. The first attempt waits for delay before
+// it commits.
+func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
+	return c.count("transactions", c.run(ctx, func(t *transaction) error {
+		t.Mode, t.locks = client.CommitMode(c.Random.IntN(3)), c.Random.IntN(4) == 0
+		keys := txnKeys(c.generation())
+		for range 1 + c.Random.IntN(4) {
+			var err error
+			if c.Random.IntN(3) == 0 {
+				err = c.readSome(ctx, t, keys)
+			} else {
+				err = t.write(ctx, keys[c.Random.IntN(Keys)])
+			}
+			if err != nil {
+				return err
+			}
+		}
+		time.Sleep(delay)
+		delay = 0
+		return nil
+	}))
+}
+
+// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It continues after errors: one store may
+// refuse a snapshot whose versions are collected, and the next store may not know that.
+func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
+	begin := c.next()
+	txn, err := c.KV.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer txn.Rollback()
+	t, keys := c.newTransaction(txn, begin), txnKeys(c.generation())
+	for ctx.Err() == nil {
+		_ = c.count("old reads", c.readSome(ctx, t, keys))
+		time.Sleep(interval)
+	}
+	t.end(isolation.Committed) // only the reads of committed transactions are checked
+	return nil
+}
+
+// readSome reads up to three consecutive keys.
+func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) error {
+	first := c.Random.IntN(Keys)
+	keys = keys[first:min(Keys, first+1+c.Random.IntN(3))]
+	if !t.locks && c.Random.IntN(3) == 0 {
+		return t.scan(ctx, keys, c.Random.IntN(2) == 0)
+	}
+	return t.batchGet(ctx, keys)
+}
+
+// batchGet reads keys. A transaction that locks sees the newest values of its locked keys instead of its snapshot. It locks all
+// keys that it reads, so they are a snapshot at the time of its commit.
+func (t *transaction) batchGet(ctx context.Context, keys []string) error {
+	var asBytes [][]byte
+	for _, key := range keys {
+		asBytes = append(asBytes, []byte(key))
+	}
+	if t.locks {
+		if err := t.LockKeys(ctx, asBytes...); err != nil {
+			return err
+		}
+	}
+	values, err := t.BatchGet(ctx, asBytes)
+	for i, value := range values {
+		t.recordRead(keys[i], value)
+	}
+	return err
+}
+
+func (t *transaction) scan(ctx context.Context, keys []string, reverse bool) error {
+	opts := client.ScanOptions{Start: []byte(keys[0]), End: []byte(keys[len(keys)-1] + "\x00")}
+	if reverse {
+		opts = client.ScanOptions{Start: opts.End, End: opts.Start, Reverse: true}
+	}
+	values := map[string][]byte{}
+	for pair, err := range t.Iterate(ctx, opts) {
+		if err != nil {
+			return err
+		}
+		values[string(pair.Key)] = pair.Value
+	}
+	for _, key := range keys {
+		t.recordRead(key, values[key])
+	}
+	return nil
+}
+
+func (t *transaction) recordRead(key string, value []byte) {
+	op := isolation.Op{Key: key}
+	for word := range strings.FieldsSeq(string(value)) {
+		n, _ := strconv.Atoi(word) // if it isn't a number: 0, which is never written
+		op.Values = append(op.Values, n)
+	}
+	t.record.Ops = append(t.record.Ops, op)
+}
+
+// write replaces a register, or appends to a list.
+func (t *transaction) write(ctx context.Context, key string) error {
+	op := isolation.Op{Kind: isolation.Write, Key: key, Values: []int{int(t.history.next())}}
+	var value []byte
+	if strings.HasSuffix(key, "list") {
+		if err := t.batchGet(ctx, []string{key}); err != nil {
+			return err
+		}
+		for _, n := range t.record.Ops[len(t.record.Ops)-1].Values {
+			value = fmt.Appendf(value, "%9d", n) // wide enough that a list soon outgrows a short value
+		}
+		op.Kind = isolation.Append
+	}
+	t.record.Ops = append(t.record.Ops, op)
+	return t.Set([]byte(key), fmt.Appendf(value, "%9d", op.Values[0]))
+}

@@ -1,0 +1,166 @@
+// Set: the fail points of a program, and their actions.
+
+package failpoint
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// ErrInjected is the error of a point whose task is fail.
+var ErrInjected = errors.New("injected failure")
+
+// State describes a fail point.
+type State struct {
+	Name   string `json:"name"`
+	Action string `json:"action"`
+	Fired  int    `json:"fired"` // how often the task of this action has begun
+}
+
+// Set is the fail points of a program. Its methods may be called from any goroutine. Hit and Clear may be called on nil.
+type Set struct {
+	names []string
+	log   *slog.Logger
+	crash func()
+
+	mu      sync.Mutex // guards actions, and the counts in them
+	actions map[string]*action
+}
+
+// action is what a point does.
+type action struct {
+	text, task   string
+	percent      int
+	limit, fired int
+	sleep        time.Duration
+	replaced     chan struct{} // is closed when the point gets another action
+}
+
+// NewSet returns fail points that are all off. The task crash calls crash, after it has logged the name of its point.
+func NewSet(names []string, log *slog.Logger, crash func()) *Set {
+	return &Set{names: names, log: log, crash: crash, actions: map[string]*action{}}
+}
+
+// syntax has the groups percent, limit, task and milliseconds.
+var syntax = regexp.MustCompile(`^(?:(100|\d\d?)%)?(?:(\d{1,9})\*)?(?:(off|crash|pause|fail)|sleep\((\d{1,9})\))$`)
+
+func parse(text string) (*action, error) {
+	groups := syntax.FindStringSubmatch(text)
+	if groups == nil {
+		return nil, fmt.Errorf("%.40q is no action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails at 20%% of the hits, "+
+			"and 3*fail three times", text)
+	}
+	number := func(digits string, missing int) int {
+		if n, err := strconv.Atoi(digits); err == nil {
+			return n
+		}
+		return missing
+	}
+	return &action{
+		text: text, percent: number(groups[1], 100), limit: number(groups[2], math.MaxInt), task: groups[3],
+		sleep: time.Duration(number(groups[4], 0)) * time.Millisecond, replaced: make(chan struct{}),
+	}, nil
+}
+
+// Enable gives a point an action, and wakes the goroutines that wait there. An error is one line that says what is valid.
+func (s *Set) Enable(name, action string) error {
+	if !slices.Contains(s.names, name) {
+		return fmt.Errorf("there is no fail point %.40q: use one of %s", name, strings.Join(s.names, ", "))
+	}
+	next, err := parse(action)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.remove(name)
+	if next.task != "off" {
+		s.actions[name] = next
+	}
+	return nil
+}
+
+// Clear turns all points off.
+func (s *Set) Clear() {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name := range s.actions {
+		s.remove(name)
+	}
+}
+
+func (s *Set) remove(name string) {
+	if a := s.actions[name]; a != nil {
+		close(a.replaced)
+		delete(s.actions, name)
+	}
+}
+
+// States returns all points, in the order of their names in NewSet.
+func (s *Set) States() []State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	states := make([]State, len(s.names))
+	for i, name := range s.names {
+		states[i] = State{Name: name, Action: "off"}
+		if a := s.actions[name]; a != nil {
+			states[i].Action, states[i].Fired = a.text, a.fired
+		}
+	}
+	return states
+}
+
+// Hit carries out the action of a point. The error wraps ErrInjected.
+func (s *Set) Hit(name string) error {
+	if s == nil {
+		return nil
+	}
+	return s.hit(name)
+}
+
+func (s *Set) hit(name string) error {
+	a, first := s.fire(name)
+	if a == nil {
+		return nil
+	}
+	if first {
+		s.log.Warn("fail point fired", "name", name, "action", a.text)
+	}
+	switch a.task {
+	case "crash":
+		s.crash()
+	case "fail":
+		return fmt.Errorf("%w at the fail point %s", ErrInjected, name)
+	case "pause":
+		<-a.replaced
+	default:
+		select {
+		case <-time.After(a.sleep):
+		case <-a.replaced:
+		}
+	}
+	return nil
+}
+
+// fire returns the action of a point if its task runs at this hit, and whether it runs for the first time.
+func (s *Set) fire(name string) (a *action, first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a = s.actions[name]; a == nil || a.fired == a.limit || rand.IntN(100) >= a.percent {
+		return nil, false
+	}
+	a.fired++
+	return a, a.fired == 1
+}

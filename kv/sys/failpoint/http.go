@@ -1,0 +1,38 @@
+// Fail points over HTTP, at the paths that TiKV has.
+
+package failpoint
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// maxActionBytes bounds the body of a request.
+const maxActionBytes = 100
+
+// Register adds these requests to mux:
+//
+//	GET /fail           all points, as a list of State in JSON
+//	PUT /fail/NAME      give a point the action in the body
+//	DELETE /fail/NAME   turn a point off
+func (s *Set) Register(mux *http.ServeMux) {
+	enable := func(w http.ResponseWriter, r *http.Request, action string) {
+		if err := s.Enable(r.PathValue("name"), action); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	}
+	mux.HandleFunc("GET /fail", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(s.States()) // an error means that the client has left
+	})
+	mux.HandleFunc("PUT /fail/{name}", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(io.LimitReader(r.Body, maxActionBytes)) // a part of an action is no action
+		enable(w, r, strings.TrimSpace(string(body)))
+	})
+	mux.HandleFunc("DELETE /fail/{name}", func(w http.ResponseWriter, r *http.Request) { enable(w, r, "off") })
+}
