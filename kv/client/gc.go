@@ -21,32 +21,25 @@ const (
 
 // CollectGarbage lets the stores delete versions that were replaced at upTo or before, and returns the new safe point. The safe
 // point is below upTo if that is in the future, if an older transaction is still alive, or if a service such as a backup holds it back.
-//
-// First it ends the transactions of dead clients. Their outcome is recorded in a version of the primary key, and the collection
-// may delete that version.
+// First it ends the transactions of dead clients.
 func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	stores, scan := txnStores{c}, ScanOptions{}
+	stores := txnStores{c}
 	now, err := stores.Timestamp(ctx)
 	if err != nil {
 		return 0, err
 	}
 	upTo = min(upTo, now) // a transaction may still commit at any later timestamp, with locks that the scan doesn't see
-	safePoint, err = c.scheduler.HoldSafePoint(ctx, gcWorker, upTo, math.MaxInt64)
+	held, err := c.scheduler.HoldSafePoint(ctx, gcWorker, upTo, math.MaxInt64)
 	if err != nil {
 		return 0, err
 	}
-	for more := true; more; {
-		var locks []*txn.KeyIsLockedError
-		if locks, scan.Start, more, err = stores.scanLocks(ctx, scan, upTo, maxScannedLocks); err != nil {
-			return 0, err
-		}
-		oldest, err := percolator.EndDead(ctx, stores, locks)
-		if err != nil {
-			return 0, err
-		}
-		safePoint = min(safePoint, upTo, oldest-1)
+	scan := func(ctx context.Context, start []byte, maxTS uint64) ([]*txn.KeyIsLockedError, []byte, bool, error) {
+		return stores.scanLocks(ctx, ScanOptions{Start: start}, maxTS, maxScannedLocks)
+	}
+	if safePoint, err = percolator.SafePoint(ctx, stores, scan, min(upTo, held)); err != nil {
+		return 0, err
 	}
 	return safePoint, c.scheduler.AdvanceSafePoint(ctx, safePoint)
 }

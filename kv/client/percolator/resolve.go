@@ -55,6 +55,32 @@ func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, 
 	return nil
 }
 
+// LockScanner returns the next locks from start on of transactions that began at or below maxTS, and where the scan continues if
+// there is more. An empty start is the first key.
+type LockScanner func(ctx context.Context, start []byte, maxTS uint64) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error)
+
+// SafePoint prepares a garbage collection, and returns up to where it may go: upTo, or less if an older transaction is alive. The
+// scheduler must have reached upTo.
+//
+// It ends the transactions of dead clients. Their outcome is recorded in a version of the primary key, and the collection may
+// delete that version. Errors: those of scan and of the cluster.
+func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
+	for start := []byte(nil); ; {
+		locks, next, more, err := scan(ctx, start, upTo)
+		if err != nil {
+			return 0, err
+		}
+		oldest, err := EndDead(ctx, cluster, locks)
+		if err != nil {
+			return 0, err
+		}
+		if upTo = min(upTo, oldest-1); !more {
+			return upTo, nil
+		}
+		start = next
+	}
+}
+
 // EndDead ends the transactions of locks if they are decided, or if their clients seem to be dead. It returns the start of the oldest
 // transaction that is alive, or txn.MaxTimestamp. Errors: those of the cluster.
 func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError) (oldest uint64, err error) {

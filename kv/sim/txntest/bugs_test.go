@@ -90,7 +90,7 @@ var bugs = []struct {
 			}
 			return result, batch, err
 		}
-	}, []string{"atomic", "acknowledged", "lost update"}},
+	}, []string{"atomic", "acknowledged", "lost update", "overwritten"}},
 
 	{"a rollback of an unlocked key leaves no record", func(c *Commands) {
 		c.CheckStatus = func(snap engine.Snapshot, req txn.StatusRequest) (txn.Status, *engine.Batch, error) {
@@ -172,7 +172,7 @@ var bugs = []struct {
 		c.CollectGarbage = func(snap engine.Snapshot, keys [][]byte, safePoint uint64) (*engine.Batch, bool, error) {
 			return txn.CollectGarbage(snap, keys, safePoint+100*millisecond)
 		}
-	}, []string{"snapshot", "atomic", "lost update", "acknowledged"}},
+	}, []string{"snapshot", "atomic", "lost update", "acknowledged", "overwritten"}},
 
 	{"locks are never resolved", func(c *Commands) {
 		c.Resolve = func(engine.Snapshot, [][]byte, map[uint64]uint64) (*engine.Batch, error) { return nil, nil }

@@ -1,310 +1,234 @@
-// The clients: coroutines that stop at each call until the simulation resumes them.
+// The clients: coroutines that run the transactions of package percolator, and stop while they wait.
 
 package txntest
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
 
+	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
-	"tinykv/kv/txn/mvcc"
 )
 
-// client runs one transaction after the other.
+// client does its work again and again, until it crashes.
 type client struct {
 	*simulation
-	id          int
-	transaction *transaction // the one that it runs, or nil
+	id   int
+	work func(*client)
 
-	call     func(*message) error    // sends a command and returns its error, or errLost
-	next     func() (*message, bool) // runs the coroutine up to its next call
-	stop     func()                  // ends the coroutine
-	waitsFor *message                // the command for whose reply it waits, or nil if it only pauses
-	reply    error                   // of that command
-	stopped  bool
+	transaction *transaction            // the last one that it has begun
+	core        *percolator.Transaction // the same
+
+	yield   func(struct{}) bool
+	next    func() (struct{}, bool) // runs the coroutine until it waits
+	stop    func()
+	stopped bool
 }
 
-func (s *simulation) newClient() *client {
-	c := &client{simulation: s, id: s.coverage["client"]}
+func (s *simulation) startClient(work func(*client)) *client {
+	c := &client{simulation: s, id: s.coverage["client"], work: work}
 	s.cover("client")
-	next, stop := iter.Pull(func(yield func(*message) bool) {
-		c.call = func(m *message) error {
-			if c.stopped || !yield(m) {
-				c.stopped = true
-				return errLost
-			}
-			return c.reply
-		}
+	c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) {
+		c.yield = yield
 		for !c.stopped {
-			if c.random.IntN(2) == 0 {
-				c.runRealTransaction()
-			} else {
-				c.runTransaction()
-			}
-			c.transaction = nil
+			work(c)
+			c.pause(s.delay())
 		}
 	})
-	c.next, c.stop = next, stop
+	s.clients = append(s.clients, c)
+	s.after(0, func() { c.next() })
 	return c
 }
 
-// resume lets the client continue with a reply, until its next call.
-func (c *client) resume(reply error) {
-	c.reply = reply
-	c.waitsFor, _ = c.next()
-	if c.waitsFor != nil {
-		c.network = append(c.network, c.waitsFor)
+// wait stops the coroutine until an event calls next.
+func (c *client) wait() { c.stopped = c.stopped || !c.yield(struct{}{}) }
+
+func (c *client) pause(millis int64) {
+	if !c.stopped {
+		c.after(millis, func() { c.next() })
+		c.wait()
 	}
 }
 
-// pause lets other things happen first.
-func (c *client) pause() { _ = c.call(nil) }
-
-// send sends a command about the transaction startTS and waits for the reply.
-func (c *client) send(text string, startTS uint64, execute func(engine.Snapshot) (*engine.Batch, error)) error {
-	return c.call(&message{text: fmt.Sprintf("client %d: %s", c.id, text), from: c, startTS: startTS, execute: execute})
-}
-
-// sendUntilReplied sends a command again if there is no reply, as clients do after a timeout. Error: errLost, after some
-// attempts.
-func (c *client) sendUntilReplied(text string, startTS uint64, execute func(engine.Snapshot) (*engine.Batch, error)) error {
-	err := errLost
-	for attempt := 0; attempt < 3 && errors.Is(err, errLost) && !c.stopped; attempt++ {
-		err = c.send(text, startTS, execute)
+// heartbeat prolongs the locks of a random client.
+func (s *simulation) heartbeat() {
+	if c := s.clients[s.random.IntN(len(s.clients))]; c.core != nil {
+		_ = c.core.Heartbeat(context.Background())
 	}
-	return err
 }
 
-// key returns the name of a key.
-func (c *client) key(i int) []byte { return []byte{'a' + byte(i)} }
-
-func (c *client) allKeys() (keys [][]byte) {
-	for i := range c.Keys {
-		keys = append(keys, c.key(i))
-	}
-	return keys
-}
-
-// region returns the region of a key: keys alternate between two regions.
-func region(key []byte) byte { return key[0] % 2 }
-
-// runTransaction reads some keys, writes some keys and commits.
+// runTransaction reads, locks and writes some keys, and commits.
 func (c *client) runTransaction() {
-	t := &transaction{startTS: c.timestamp(), pessimistic: c.random.IntN(4) == 0}
-	c.transaction = t
-	c.history.transactions = append(c.history.transactions, t)
-	keys := c.random.Perm(c.Keys)[:1+c.random.IntN(c.Keys)]
-	for _, i := range keys {
-		if !t.pessimistic && c.random.IntN(2) == 0 && !c.get(t, c.key(i)) {
-			return
-		}
-	}
-	if c.random.IntN(3) == 0 && !c.scan(t) {
+	ctx := context.Background()
+	t := c.begin()
+	if t == nil {
 		return
 	}
-	for _, i := range keys[:c.random.IntN(len(keys)+1)] {
-		w := write{key: c.key(i), op: txn.Op(1 + c.random.IntN(int(txn.OpInsert))), readTS: t.startTS}
-		locked := !t.pessimistic || c.lock(t, &w)
+	var err error
+	if c.operate(t) {
+		mode := percolator.Mode(c.random.IntN(3))
+		t.skipsTimestamp = mode != percolator.TwoPhase && c.chance(c.causal)
+		t.commitTS, err = c.core.Commit(ctx, mode)
+	} else {
+		c.core.Rollback()
+		err = percolator.ErrEnded
+	}
+	switch {
+	case err == nil:
+		t.acknowledged = committed
+		c.cover("commit")
+		if t.commitTS > c.lastTS+1 && !c.readsAhead {
+			c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d", t.startTS, t.commitTS, c.lastTS+1)
+		}
+	case errors.Is(err, percolator.ErrUndetermined):
+		c.cover("unknown outcome")
+	default:
+		t.acknowledged = rolledBack
+	}
+	c.event("client %d ends %d: %s", c.id, t.startTS, orOK(nil, err))
+	_ = c.core.Finish(ctx)
+}
+
+// begin returns a new transaction, or nil if the scheduler fails.
+func (c *client) begin() *transaction {
+	c.transaction, c.core = &transaction{}, nil
+	core, err := percolator.Begin(context.Background(), c)
+	if err != nil {
+		return nil
+	}
+	c.core, c.transaction.startTS = core, core.TS
+	c.history.transactions = append(c.history.transactions, c.transaction)
+	return c.transaction
+}
+
+// operate does everything before the commit, and reports whether it has succeeded.
+func (c *client) operate(t *transaction) bool {
+	pessimistic, insert := c.chance(c.pessimistic), c.chance(c.insert)
+	unchecked := pessimistic && c.chance(c.unchecked)
+	keys, n := c.random.Perm(c.Keys), 1+c.random.IntN(min(c.Keys, 4))
+	if n < c.Keys && !pessimistic && c.chance(c.checkOnly) {
+		t.checks = key(keys[n])
+	}
+	for i, k := range keys[:n] {
+		w := write{key: key(k), op: txn.Op(1 + c.random.IntN(int(txn.OpLock))), readTS: t.startTS}
+		locks := pessimistic && (i == 0 || c.chance(50))
+		if locks && c.core.LockKeys(context.Background(), w.key) != nil {
+			return false
+		}
+		if locks {
+			w.readTS, w.locked = t.lockedAt, true
+		}
+		if (locks || c.chance(40)) && !c.read(w.key, w.readTS) {
+			return false
+		}
+		switch {
+		case locks:
+		case w.op == txn.OpLock && c.chance(70): // the key is only read
+			continue
+		case unchecked:
+			w.readTS = txn.MaxTimestamp
+		case insert && w.op == txn.OpPut:
+			w.op = txn.OpInsert
+		}
 		t.writes = append(t.writes, w)
-		if !locked {
-			c.rollback(t)
-			return
+		if err := c.change(w); err != nil {
+			c.history.fail("errors", "write %s: %v", w.key, err)
 		}
 	}
-	if len(t.writes) > 0 {
-		c.commit(t)
-	}
+	return !c.chance(20) || c.scan()
 }
 
-// get reads a key, resolving locks on the way, and reports whether it succeeded.
-func (c *client) get(t *transaction, key []byte) bool {
-	read := txn.Read{TS: t.startTS}
-	for range 10 {
-		var value []byte
-		var found bool
-		text := fmt.Sprintf("get %s at %d", key, read.TS)
-		err := c.send(text, t.startTS, func(snap engine.Snapshot) (_ *engine.Batch, err error) {
-			c.observe(read.TS)
-			value, found, err = c.Commands.Get(snap, key, read)
-			return nil, err
-		})
-		if err == nil {
-			o := observation{key: string(key), ts: t.startTS, value: string(value), found: found}
-			c.history.reads = append(c.history.reads, o)
-			return true
-		}
-		var locked *txn.KeyIsLockedError
-		if errors.As(err, &locked) {
-			_ = c.resolve(&read, locked)
-		}
+func (c *client) change(w write) error {
+	switch {
+	case w.op == txn.OpDelete:
+		return c.core.Delete(w.key)
+	case w.op != txn.OpLock:
+		return c.core.Set(w.key, c.transaction.value())
+	case !w.locked:
+		return c.core.LockAtCommit(w.key)
 	}
-	return false
+	return nil
 }
 
-// scan reads all keys at once.
-func (c *client) scan(t *transaction) bool {
-	read := txn.Read{TS: t.startTS}
-	reverse := c.random.IntN(2) == 0
-	for range 10 {
-		var pairs []txn.Pair
-		err := c.send(fmt.Sprintf("scan at %d", read.TS), t.startTS, func(snap engine.Snapshot) (_ *engine.Batch, err error) {
-			c.observe(read.TS)
-			pairs, err = c.Commands.Scan(snap, txn.ScanOptions{Limit: 100, Reverse: reverse}, read)
-			return nil, err
-		})
-		if err != nil {
-			continue
-		}
-		at := slices.IndexFunc(pairs, func(p txn.Pair) bool { return p.Err != nil })
-		if at >= 0 {
-			_ = c.resolve(&read, pairs[at].Err.(*txn.KeyIsLockedError))
-			continue
-		}
-		c.recordScan(t.startTS, pairs)
-		return true
+// read reads a key and records what the transaction sees. It reports whether that has succeeded.
+func (c *client) read(key []byte, ts uint64) bool {
+	values, err := c.core.BatchGet(context.Background(), [][]byte{key})
+	if err == nil {
+		value, found := values[string(key)]
+		c.history.reads = append(c.history.reads, observation{key: string(key), ts: ts, value: string(value), found: found})
 	}
-	return false
+	return err == nil
 }
 
-// recordScan records what a scan of all keys has returned.
-func (c *client) recordScan(ts uint64, pairs []txn.Pair) {
-	for i := range c.Keys {
-		o := observation{key: string(c.key(i)), ts: ts}
-		if at := slices.IndexFunc(pairs, func(p txn.Pair) bool { return bytes.Equal(p.Key, c.key(i)) }); at >= 0 {
-			o.value, o.found = string(pairs[at].Value), true
+// scan is read for all keys of the transaction's snapshot.
+func (c *client) scan() bool {
+	page, err := c.core.Scan(context.Background(), txn.ScanOptions{Limit: 100, Reverse: c.chance(50)})
+	if err != nil {
+		return false
+	}
+	for _, key := range c.allKeys() {
+		o := observation{key: string(key), ts: c.core.TS}
+		if at := slices.IndexFunc(page.Pairs, func(p txn.Pair) bool { return string(p.Key) == o.key }); at >= 0 {
+			o.value, o.found = string(page.Pairs[at].Value), true
 		}
 		c.history.reads = append(c.history.reads, o)
 	}
+	return true
 }
 
-// lock takes a pessimistic lock and reads the key.
-func (c *client) lock(t *transaction, w *write) bool {
-	if len(t.writes) == 0 {
-		t.primary = w.key
+// collectGarbage advances the safe point, tells some stores, and collects in all regions.
+func (c *client) collectGarbage() {
+	ctx := context.Background()
+	upTo, err := c.Timestamp(ctx)
+	if err != nil {
+		return
 	}
-	for range 10 {
-		forUpdateTS := c.timestamp()
-		var locked []txn.LockedKey
-		text := fmt.Sprintf("lock %s for %d at %d", w.key, t.startTS, forUpdateTS)
-		err := c.send(text, t.startTS, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-			c.observe(forUpdateTS)
-			locked, batch, err = c.Commands.LockKeys(snap, txn.LockRequest{
-				Keys: []txn.LockKey{{Key: w.key, NotExists: w.op == txn.OpInsert}}, Primary: t.primary, StartTS: t.startTS,
-				ForUpdateTS: forUpdateTS, TTL: lockTTL, MinCommitTS: forUpdateTS + 1, ReturnValues: true,
-			})
-			return batch, err
-		})
-		var conflict *txn.WriteConflictError
-		var other *txn.KeyIsLockedError
-		switch {
-		case err == nil:
-			w.readTS, t.forUpdateTS = forUpdateTS, forUpdateTS
-			c.history.reads = append(c.history.reads,
-				observation{key: string(w.key), ts: forUpdateTS, value: string(locked[0].Value), found: locked[0].Found})
-			return true
-		case errors.As(err, &other):
-			_ = c.resolve(&txn.Read{}, other)
-		case !errors.As(err, &conflict) && !errors.Is(err, errLost):
-			return false
+	if recent := c.history.transactions; len(recent) > 0 && c.chance(80) {
+		t := recent[len(recent)-1-c.random.IntN(min(len(recent), 3*c.Clients))]
+		corners := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
+		upTo = min(upTo, corners[c.random.IntN(len(corners))])
+	}
+	if upTo <= c.safePoint {
+		return
+	}
+	safePoint, err := percolator.SafePoint(ctx, c, c.scanLocks, upTo)
+	if err != nil || safePoint <= c.safePoint {
+		return
+	}
+	c.event("the safe point is %d", safePoint)
+	c.safePoint = safePoint
+	for _, store := range c.stores {
+		if c.chance(50) {
+			store.SetSafePoint(safePoint)
 		}
 	}
-	return false
-}
-
-// resolve finds out what became of the transaction of a lock. It ends the transaction on the locked key, or lets the read ignore
-// the transaction's locks, or waits.
-func (c *client) resolve(read *txn.Read, locked *txn.KeyIsLockedError) error {
-	lock := locked.Lock
-	now := c.timestamp()
-	expired := now/millisecond-lock.StartTS/millisecond > lock.TTL
-	status, err := c.checkStatus(txn.StatusRequest{Primary: lock.Primary, StartTS: lock.StartTS, CallerStartTS: read.TS, CurrentTS: now,
-		RollbackIfNotExist: expired, ResolvingPessimisticLock: lock.Kind == mvcc.KindPessimistic})
-	if err == nil && status.Lock != nil && status.Lock.AsyncCommit && expired {
-		status, err = c.resolveAsyncCommit(status, now)
-	}
-	switch {
-	case err != nil:
-		return err
-	case status.Action == txn.MinCommitTSPushed:
-		read.Resolved = append(read.Resolved, lock.StartTS)
-		return nil
-	case status.Lock != nil:
-		c.pause()
-		return nil
-	case status.CommitTS > 0 && status.CommitTS <= read.TS && c.random.IntN(3) == 0:
-		read.Committed = append(read.Committed, lock.StartTS)
-		return nil
-	case status.CommitTS == 0 && lock.Kind == mvcc.KindPessimistic:
-		return c.send(fmt.Sprintf("unlock %s for %d", locked.Key, lock.StartTS), lock.StartTS,
-			func(snap engine.Snapshot) (*engine.Batch, error) {
-				return txn.UnlockKeys(snap, [][]byte{locked.Key}, lock.StartTS, lock.ForUpdateTS)
-			})
-	}
-	return c.end(lock.StartTS, status.CommitTS, [][]byte{locked.Key})
-}
-
-func (c *client) checkStatus(req txn.StatusRequest) (status txn.Status, err error) {
-	err = c.send(fmt.Sprintf("check status of %d at %s", req.StartTS, req.Primary), req.StartTS,
-		func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-			status, batch, err = c.Commands.CheckStatus(snap, req)
-			return batch, err
-		})
-	return status, err
-}
-
-// resolveAsyncCommit decides about an async commit whose client seems to be dead: it is committed if all of its keys are locked.
-func (c *client) resolveAsyncCommit(status txn.Status, now uint64) (txn.Status, error) {
-	c.cover("async commit resolved")
-	primary := *status.Lock
-	commitTS := primary.MinCommitTS
-	for r := range byte(2) {
-		keys := slices.DeleteFunc(slices.Clone(primary.Secondaries), func(key []byte) bool { return region(key) != r })
-		if len(keys) == 0 {
-			continue
-		}
-		var secondaries txn.SecondaryStatus
-		err := c.send(fmt.Sprintf("check secondary locks of %d at %s", primary.StartTS, keys), primary.StartTS,
-			func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-				secondaries, batch, err = c.Commands.CheckSecondaryLocks(snap, keys, primary.StartTS)
-				return batch, err
-			})
-		switch {
-		case err != nil:
-			return txn.Status{}, err
-		case secondaries.CommitTS > 0:
-			commitTS = secondaries.CommitTS
-		case len(secondaries.Locks) == 0:
-			commitTS = 0
-		}
-		for _, l := range secondaries.Locks {
-			if !l.Lock.AsyncCommit { // the client has fallen back to two phases
-				return c.checkStatus(txn.StatusRequest{
-					Primary: primary.Primary, StartTS: primary.StartTS, CurrentTS: now, ForceSyncCommit: true,
-				})
+	_ = c.write(fmt.Sprintf("collect garbage up to %d on", safePoint), txn.Access{}, c.allKeys(),
+		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			found, _, err := txn.FindGarbage(snap, keys[0], safePoint)
+			if err != nil {
+				return nil, err
 			}
-			commitTS = max(commitTS, l.Lock.MinCommitTS)
-		}
-		if secondaries.CommitTS > 0 || len(secondaries.Locks) == 0 {
-			break
-		}
-	}
-	return txn.Status{CommitTS: commitTS}, c.end(primary.StartTS, commitTS, [][]byte{primary.Primary})
+			found = slices.DeleteFunc(found, func(key []byte) bool { return key[0] > keys[len(keys)-1][0] })
+			batch, _, err := c.Commands.CollectGarbage(snap, found, safePoint)
+			if err == nil && batch.Len() > 0 {
+				c.cover("garbage collected")
+				c.collected = max(c.collected, safePoint)
+			}
+			return batch, err
+		})
 }
 
-// end commits or rolls back a transaction on some keys.
-func (c *client) end(startTS, commitTS uint64, keys [][]byte) error {
-	text := fmt.Sprintf("end %d, committed at %d, on %s", startTS, commitTS, keys)
-	return c.send(text, startTS, func(snap engine.Snapshot) (*engine.Batch, error) {
-		switch {
-		case startTS/millisecond%4 == 0:
-			return c.Commands.Resolve(snap, c.allKeys(), map[uint64]uint64{startTS: commitTS})
-		case commitTS == 0:
-			return c.Commands.Rollback(snap, keys, startTS)
-		}
-		return c.Commands.Commit(snap, keys, startTS, commitTS)
-	})
+// endLocks ends the locks of other clients. When there are none, it reads all keys, and stops.
+func (c *client) endLocks() {
+	locks, _, _, err := c.scanLocks(context.Background(), nil, txn.Latest)
+	if err == nil && len(locks) == 0 {
+		c.stopped = c.begin() != nil && c.scan()
+		return
+	}
+	_, _ = percolator.EndDead(context.Background(), c, locks) // the next scan shows whether it has succeeded
+	c.pause(slowMillis)
 }

@@ -5,10 +5,13 @@ package txntest
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/raft/rafttest"
@@ -19,18 +22,21 @@ type history struct {
 	transactions []*transaction
 	reads        []observation
 	committed    map[uint64]map[string]uint64 // commit timestamps by start timestamp and key
+	records      map[string]uint64            // start timestamps by the stored key of a commit record
 	err          error                        // the first broken invariant
 }
 
 // transaction is what a client wants to do, and what it knows about the outcome.
 type transaction struct {
 	startTS      uint64
-	pessimistic  bool
-	forUpdateTS  uint64
-	primary      []byte
 	writes       []write
 	acknowledged outcome
 	commitTS     uint64
+	checks       []byte // a key that must have no value, or nil
+
+	lockedAt       uint64 // the timestamp of its last pessimistic lock
+	lockRequests   int
+	skipsTimestamp bool // the next timestamp is not from the scheduler: see swarm.causal
 }
 
 // write is a key that a transaction writes. readTS is when it saw the key last: no other transaction may commit the key between
@@ -38,7 +44,8 @@ type transaction struct {
 type write struct {
 	key    []byte
 	op     txn.Op
-	readTS uint64
+	readTS uint64 // txn.MaxTimestamp: the transaction wants no check
+	locked bool   // before the commit
 }
 
 type outcome uint8
@@ -60,26 +67,14 @@ type observation struct {
 // value returns what the transaction writes. About half of the transactions write a long value.
 func (t *transaction) value() []byte {
 	value := fmt.Append(nil, t.startTS)
-	if t.startTS/millisecond%2 == 0 {
+	if (t.startTS/millisecond+t.startTS)%2 == 0 {
 		value = bytes.Repeat(value, 30)
 	}
 	return value
 }
 
-func (t *transaction) keys() [][]byte {
-	var keys [][]byte
-	for _, w := range t.writes {
-		keys = append(keys, w.key)
-	}
-	return keys
-}
-
-func (t *transaction) text(mutations []txn.Mutation) string {
-	var text []byte
-	for _, m := range mutations {
-		text = fmt.Appendf(text, "%s%s ", []string{"", "", "delete ", "lock ", "insert "}[m.Op], m.Key)
-	}
-	return string(bytes.TrimSpace(text))
+func (t *transaction) writeOf(key []byte) write {
+	return t.writes[slices.IndexFunc(t.writes, func(w write) bool { return bytes.Equal(w.key, key) })]
 }
 
 // fail records the first broken invariant.
@@ -91,47 +86,67 @@ func (h *history) fail(invariant, format string, values ...any) {
 
 // checkError fails the run if the error of a command isn't a documented one.
 func (h *history) checkError(command string, err error) {
+	if err == nil || errors.Is(err, errFailed) || errors.Is(err, txn.ErrBadMutation) { // the last one is for a late pessimistic lock
+		return
+	}
 	for _, documented := range []any{
 		new(*txn.KeyIsLockedError), new(*txn.WriteConflictError), new(*txn.AlreadyExistError), new(*txn.TxnLockNotFoundError),
 		new(*txn.TxnNotFoundError), new(*txn.CommitTSExpiredError), new(*txn.CommittedError), new(*txn.PessimisticLockNotFoundError),
-		new(*txn.PessimisticLockRolledBackError),
+		new(*txn.PessimisticLockRolledBackError), new(*txn.PrimaryMismatchError), new(*txn.TooOldError),
 	} {
-		if err == nil || errors.As(err, documented) {
+		if errors.As(err, documented) {
 			return
 		}
 	}
-	if !errors.Is(err, txn.ErrBadMutation) { // a late pessimistic lock
-		h.fail("errors", "%s: %v", command, err)
-	}
+	h.fail("errors", "%s: %v", command, err)
 }
 
-// recordCommits adds all versions of the store to the history.
-func (s *simulation) recordCommits() {
+// recordCommits adds the write records of a batch to the history, after the batch was written. Errors: those of the engine.
+func (s *simulation) recordCommits(batch *engine.Batch) error {
 	snap, err := s.engine.Snapshot()
 	if err != nil {
-		s.history.fail("errors", "take a snapshot: %v", err)
-		return
+		return err
 	}
 	defer snap.Close()
-	err = mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+	reader := mvcc.NewReader(snap)
+	defer reader.Close()
+	for op := range batch.Ops() {
+		if op.CF != engine.Write || op.Kind != engine.OpPut {
+			continue
+		}
+		key, _ := mvcc.KeyOf(op.CF, op.Key)
 		user, err := key.User()
-		if err != nil || v.Kind == mvcc.KindRollback {
-			return true, err
+		if err != nil {
+			return err
 		}
-		keys := s.history.committed[v.StartTS]
-		if keys == nil {
-			keys = map[string]uint64{}
-			s.history.committed[v.StartTS] = keys
+		v, _, err := reader.At(key, ^binary.BigEndian.Uint64(op.Key[len(key):]))
+		if err != nil {
+			return err
 		}
-		if before, known := keys[string(user)]; known && before != v.CommitTS {
-			s.history.fail("atomic", "transaction %d is committed on %s at %d and at %d", v.StartTS, user, before, v.CommitTS)
-		}
-		keys[string(user)] = v.CommitTS
-		return true, nil
-	})
-	if err != nil {
-		s.history.fail("errors", "read all versions: %v", err)
+		s.recordCommit(string(user), string(op.Key), v)
 	}
+	return nil
+}
+
+func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
+	h := &s.history
+	before, known := h.records[stored]
+	if known && before != v.StartTS && (v.Kind != mvcc.KindRollback || v.CommitTS > s.collected) { // otherwise the record was garbage
+		h.fail("overwritten", "transaction %d was committed on %s at %d, and transaction %d replaces the record", before, key, v.CommitTS, v.StartTS)
+	}
+	if known || v.Kind == mvcc.KindRollback {
+		return
+	}
+	if v.CommitTS <= s.safePoint {
+		h.fail("safe point", "transaction %d commits %s at %d, but the safe point is %d", v.StartTS, key, v.CommitTS, s.safePoint)
+	}
+	if h.committed[v.StartTS] == nil {
+		h.committed[v.StartTS] = map[string]uint64{}
+	}
+	if at := h.committed[v.StartTS][key]; at > 0 {
+		h.fail("atomic", "transaction %d is committed on %s at %d and at %d", v.StartTS, key, at, v.CommitTS)
+	}
+	h.records[stored], h.committed[v.StartTS][key] = v.StartTS, v.CommitTS
 }
 
 // version is a committed change of a key.
@@ -146,6 +161,9 @@ func (h *history) check() {
 	versions := map[string][]version{}
 	for _, t := range h.transactions {
 		h.checkOutcome(t)
+		if t.checks != nil && len(h.committed[t.startTS]) > 0 {
+			h.reads = append(h.reads, observation{key: string(t.checks), ts: t.startTS})
+		}
 		for _, w := range t.writes {
 			commitTS := h.committed[t.startTS][string(w.key)]
 			if commitTS == 0 {
@@ -157,10 +175,8 @@ func (h *history) check() {
 			}
 		}
 	}
-	for _, t := range h.transactions { // in a fixed order, so that the first failure is always the same
-		for _, w := range t.writes {
-			h.checkLostUpdates(versions[string(w.key)])
-		}
+	for _, key := range slices.Sorted(maps.Keys(versions)) {
+		h.checkLostUpdates(versions[key])
 	}
 	for _, o := range h.reads {
 		h.checkRead(o, versions[o.key])

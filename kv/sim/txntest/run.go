@@ -1,9 +1,9 @@
-// The run: which command arrives next, which client crashes.
+// The run: virtual time, the scheduler's timestamps, and the faults of clients.
 
 package txntest
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"maps"
@@ -21,227 +21,154 @@ import (
 
 // Options of a run. Zero fields have defaults.
 type Options struct {
-	Commands Commands // required
-	Clients  int      // default 4
-	Keys     int      // default 4; fewer keys have more conflicts
-	Steps    int      // commands, losses and crashes; default 600
+	Commands  Commands // required
+	Clients   int      // default 4
+	Keys      int      // default 4; fewer keys have more conflicts
+	Steps     int      // deliveries, timeouts, pauses and faults; default 1000
+	LogEvents bool     // fill Outcome.EventLog
 }
 
 const (
 	millisecond = 1 << 18 // between two timestamps
-	lockTTL     = 40      // milliseconds
+
+	// Times in milliseconds. Locks live for 3,000.
+	fastMillis  = 300  // the longest usual delay
+	slowMillis  = 8000 // the longest delay of a slow request or client
+	faultMillis = 3000 // the longest time between two faults
+
+	// finishSteps is how long the last client may take to end all locks.
+	finishSteps = 5000
 )
 
 // simulation is the state of a run.
 type simulation struct {
 	Options
+	swarm
 	random *rand.Rand
-	engine engine.Engine
 
-	now       uint64 // the last timestamp that was allocated
-	maxReadTS uint64 // see txn.FastCommit
-	safePoint uint64 // garbage was collected up to here
+	millis int64   // the virtual time
+	events []event // by time
+
+	lastTS    uint64 // that the scheduler has allocated
+	safePoint uint64 // of the scheduler
+	collected uint64 // the highest safe point to which a store has collected
+
+	engine  engine.Engine
+	stores  [3]*txn.Timestamps
+	regions []*region // in the order of their keys
 
 	clients []*client
-	network []*message
 	history history
 
 	log      []string
 	coverage map[string]int
 }
 
-// message is a command on its way to the store.
-type message struct {
-	text    string
-	from    *client
-	startTS uint64 // of the transaction that the command is about
-	execute func(engine.Snapshot) (*engine.Batch, error)
-	once    bool // the network doesn't repeat it
+type event struct {
+	millis int64
+	run    func()
 }
 
 // Run runs one seed and checks all invariants. The same seed and options give the same run.
 func Run(seed uint64, options Options) rafttest.Outcome {
-	if options.Clients == 0 {
-		options.Clients = 4
-	}
-	if options.Keys == 0 {
-		options.Keys = 4
-	}
-	if options.Steps == 0 {
-		options.Steps = 600
-	}
+	options.Clients, options.Keys, options.Steps = cmp.Or(options.Clients, 4), cmp.Or(options.Keys, 4), cmp.Or(options.Steps, 1000)
 	random := rand.New(rand.NewPCG(seed, 0))
 	e, err := mem.Open(mem.NewDisk(random, mem.Options{}))
 	if err != nil {
 		panic(err) // a new simulated disk always opens
 	}
-	s := &simulation{Options: options, random: random, engine: e, now: 1000 * millisecond, coverage: map[string]int{}}
-	s.history.committed = map[uint64]map[string]uint64{}
+	s := &simulation{Options: options, swarm: newSwarm(random), random: random, engine: e, millis: 10_000, coverage: map[string]int{}}
+	s.history.committed, s.history.records = map[uint64]map[string]uint64{}, map[string]uint64{}
+	s.createRegions()
 	for range options.Clients {
-		s.clients = append(s.clients, s.newClient())
+		s.startClient((*client).runTransaction)
 	}
-	for step := 0; step < options.Steps && s.history.err == nil; step++ {
+	if s.collects {
+		s.startClient((*client).collectGarbage)
+	}
+	s.injectFaults()
+	for range options.Steps {
 		s.step()
 	}
+	s.finish()
+	return s.outcome(seed)
+}
+
+// after schedules f. Events of the same time run in the order in which they were scheduled.
+func (s *simulation) after(millis int64, f func()) {
+	at, _ := slices.BinarySearchFunc(s.events, s.millis+millis+1, func(e event, millis int64) int { return cmp.Compare(e.millis, millis) })
+	s.events = slices.Insert(s.events, at, event{s.millis + millis, f})
+}
+
+// step runs the next event, and reports whether there was one. Nothing runs after an invariant is broken.
+func (s *simulation) step() bool {
+	if len(s.events) == 0 || s.history.err != nil {
+		return false
+	}
+	e := s.events[0]
+	s.events, s.millis = s.events[1:], e.millis
+	e.run()
+	return true
+}
+
+// chance returns true in a percentage of the calls.
+func (s *simulation) chance(percent int) bool { return s.random.IntN(100) < percent }
+
+// delay returns how long a request travels, or a client pauses.
+func (s *simulation) delay() int64 {
+	if s.chance(s.slow) {
+		return s.random.Int64N(slowMillis)
+	}
+	return s.random.Int64N(fastMillis)
+}
+
+// timestamp allocates a timestamp, unless the scheduler fails.
+func (s *simulation) timestamp() (uint64, error) {
+	if s.chance(s.failed / 3) {
+		return 0, errFailed
+	}
+	s.lastTS = max(s.lastTS+1, uint64(s.millis-s.millis%s.clockStepMillis)*millisecond)
+	return s.lastTS, nil
+}
+
+// injectFaults injects the faults of the swarm until it has none.
+func (s *simulation) injectFaults() {
+	s.after(s.random.Int64N(faultMillis), func() {
+		if len(s.faults) > 0 {
+			s.faults[s.random.IntN(len(s.faults))](s)
+			s.injectFaults()
+		}
+	})
+}
+
+// crashClient replaces a client by a new one. Its requests stay in the network.
+func (s *simulation) crashClient() {
+	at := s.random.IntN(len(s.clients))
+	c := s.clients[at]
+	s.event("client %d crashes", c.id)
+	s.cover("crash")
+	c.stop()
+	s.clients = slices.Delete(s.clients, at, at+1)
+	s.startClient(c.work)
+}
+
+// finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks the history.
+func (s *simulation) finish() {
+	s.swarm = swarm{clockStepMillis: 1, readsAhead: s.readsAhead}
 	for _, c := range s.clients {
 		c.stop()
 	}
-	s.finish()
-	hash := fnv.New64a()
-	_, _ = hash.Write([]byte(strings.Join(s.log, "\n")))
-	outcome := rafttest.Outcome{Seed: seed, Err: s.history.err, Hash: hash.Sum64(), Events: len(s.log), EventLog: s.log}
-	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
-		outcome.Coverage = append(outcome.Coverage, rafttest.CoveragePoint{Name: name, Count: s.coverage[name]})
+	for s.step() {
 	}
-	outcome.Trace = func(test, scenario string) string {
-		return fmt.Sprintf("# transactions\n# test: %s\n# scenario: %s\nseed %d\n%s\n", test, scenario, seed, strings.Join(s.log, "\n"))
+	last := s.startClient((*client).endLocks)
+	for range finishSteps {
+		s.step()
 	}
-	return outcome
-}
-
-// step makes one random decision.
-func (s *simulation) step() {
-	client := s.clients[s.random.IntN(len(s.clients))]
-	switch n := s.random.IntN(100); {
-	case n < 2:
-		s.event("client %d crashes", client.id)
-		s.cover("crash")
-		client.stop()
-		s.clients[slices.Index(s.clients, client)] = s.newClient()
-	case n < 5:
-		s.event("client %d waits no longer", client.id)
-		client.resume(errLost)
-	case n < 7:
-		s.now += uint64(s.random.IntN(2*lockTTL)) * millisecond
-	case n < 8:
-		s.collectGarbage()
-	case client.waitsFor == nil:
-		client.resume(nil)
-	case len(s.network) > 0:
-		s.deliver()
+	if !last.stopped {
+		s.history.fail("locks", "a client can't end the locks that others have left, and read all keys")
 	}
-}
-
-// deliver runs a random command of the network, or loses it. Some arrive again later.
-func (s *simulation) deliver() {
-	at := s.random.IntN(len(s.network))
-	m := s.network[at]
-	if m.once || s.random.IntN(100) < 85 {
-		s.network = slices.Delete(s.network, at, at+1)
-	}
-	if m.startTS <= s.safePoint { // real messages don't live that long
-		return
-	}
-	if s.random.IntN(100) < 5 {
-		s.event("lost: %s", m.text)
-		return
-	}
-	if m.from.waitsFor != m {
-		s.cover("late command")
-	}
-	err := s.execute(m)
-	if m.from.waitsFor == m && s.random.IntN(100) < 95 {
-		m.from.resume(err)
-	}
-}
-
-// execute runs a command on a snapshot and writes its batch, as one step.
-func (s *simulation) execute(m *message) error {
-	snap, err := s.engine.Snapshot()
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	batch, err := m.execute(snap)
-	if err == nil && batch != nil {
-		err = s.engine.Write(batch, engine.Buffered)
-	}
-	s.event("%s -> %s", m.text, orOK(err))
-	s.observe(m.startTS)
-	s.history.checkError(m.text, err)
-	return err
-}
-
-func orOK(err error) string {
-	if err == nil {
-		return "ok"
-	}
-	return err.Error()
-}
-
-// observe remembers a timestamp that txn.FastCommit.MaxReadTS must cover.
-func (s *simulation) observe(ts uint64) { s.maxReadTS = max(s.maxReadTS, ts) }
-
-// timestamp allocates a timestamp.
-func (s *simulation) timestamp() uint64 {
-	s.now += millisecond
-	return s.now
-}
-
-// collectGarbage resolves all old locks and removes old versions, as a client does with the safe point of the scheduler.
-func (s *simulation) collectGarbage() {
-	safePoint := s.now
-	for _, c := range s.clients {
-		if c.transaction != nil {
-			safePoint = min(safePoint, c.transaction.startTS-1)
-		}
-	}
-	if safePoint <= s.safePoint || s.random.IntN(4) > 0 {
-		return
-	}
-	s.safePoint = safePoint
-	s.resolveAll(safePoint)
-	s.recordCommits()
-	for more := true; more; {
-		err := s.execute(&message{text: fmt.Sprintf("collect garbage up to %d", safePoint),
-			execute: func(snap engine.Snapshot) (*engine.Batch, error) {
-				keys, _, err := txn.FindGarbage(snap, nil, safePoint)
-				if err != nil {
-					return nil, err
-				}
-				var batch *engine.Batch
-				batch, more, err = s.Commands.CollectGarbage(snap, keys, safePoint)
-				return batch, err
-			}})
-		if err != nil {
-			return
-		}
-	}
-	s.cover("garbage collected")
-}
-
-// resolveAll ends all transactions that began at or below maxTS and have left locks.
-func (s *simulation) resolveAll(maxTS uint64) {
-	c := &client{simulation: s}
-	c.call = func(m *message) error {
-		if m == nil { // a pause
-			return nil
-		}
-		return s.execute(m)
-	}
-	for range 1000 {
-		var locks []*txn.KeyIsLockedError
-		_ = c.send("scan locks", 0, func(snap engine.Snapshot) (_ *engine.Batch, err error) {
-			locks, err = txn.ScanLocks(snap, nil, nil, maxTS, 0)
-			return nil, err
-		})
-		if len(locks) == 0 {
-			return
-		}
-		s.now += lockTTL * millisecond
-		read := txn.Read{}
-		_ = c.resolve(&read, locks[0])
-	}
-	s.history.fail("locks", "locks of transactions up to %d can't be resolved", maxTS)
-}
-
-// finish resolves all locks and checks the history.
-func (s *simulation) finish() {
+	last.stop()
 	if s.history.err == nil {
-		s.resolveAll(txn.Latest)
-	}
-	if s.history.err == nil {
-		s.recordCommits()
 		s.history.check()
 	}
 	if err := s.engine.Close(); err != nil {
@@ -249,31 +176,40 @@ func (s *simulation) finish() {
 	}
 }
 
-// event logs what happens. Timestamps are logged in milliseconds.
-func (s *simulation) event(format string, values ...any) {
-	s.log = append(s.log, readable(fmt.Sprintf("%d  ", s.now)+fmt.Sprintf(format, values...)))
+func (s *simulation) outcome(seed uint64) rafttest.Outcome {
+	hash := fnv.New64a()
+	_, _ = hash.Write([]byte(strings.Join(s.log, "\n")))
+	outcome := rafttest.Outcome{Seed: seed, Err: s.history.err, Hash: hash.Sum64(), Events: len(s.log)}
+	if s.LogEvents {
+		for _, line := range s.log {
+			outcome.EventLog = append(outcome.EventLog, readable(line))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
+		outcome.Coverage = append(outcome.Coverage, rafttest.CoveragePoint{Name: name, Count: s.coverage[name]})
+	}
+	outcome.Trace = func(test, scenario string) string {
+		return fmt.Sprintf("# transactions\n# test: %s\n# scenario: %s\nseed %d\n%s\n", test, scenario, seed, strings.Join(outcome.EventLog, "\n"))
+	}
+	return outcome
 }
 
-var timestamps = regexp.MustCompile(`\b\d{9,}\b`)
-
-func readable(text string) string {
-	return timestamps.ReplaceAllStringFunc(text, func(number string) string {
-		ts, _ := strconv.ParseUint(number, 10, 64)
-		return printTS(ts)
-	})
+// event logs what happens.
+func (s *simulation) event(format string, values ...any) {
+	s.log = append(s.log, strconv.FormatInt(s.millis, 10)+"  "+fmt.Sprintf(format, values...))
 }
 
 func (s *simulation) cover(what string) { s.coverage[what]++ }
 
-// printTS returns a timestamp in milliseconds, with the counter if it is not 0.
-func printTS(ts uint64) string {
-	if ts == txn.Latest {
-		return "latest"
-	}
-	if logical := ts % millisecond; logical > 0 {
-		return fmt.Sprintf("%d+%d", ts/millisecond, logical)
-	}
-	return fmt.Sprint(ts / millisecond)
-}
+var timestamps = regexp.MustCompile(`\b\d{9,}\b`)
 
-var errLost = errors.New("no reply")
+// readable prints the timestamps of a text in milliseconds, with the counter if it is not 0.
+func readable(text string) string {
+	return timestamps.ReplaceAllStringFunc(text, func(number string) string {
+		ts, _ := strconv.ParseUint(number, 10, 64)
+		if logical := ts % millisecond; logical > 0 {
+			return fmt.Sprintf("%d+%d", ts/millisecond, logical)
+		}
+		return fmt.Sprint(ts / millisecond)
+	})
+}

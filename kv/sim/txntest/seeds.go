@@ -23,7 +23,11 @@ type Scenario struct {
 // RunSeeds runs seeds in a scenario, and ends the test at the first that breaks an invariant. The flags of rafttest apply.
 func RunSeeds(t testing.TB, s Scenario) {
 	t.Helper()
-	run := func(seed uint64, _ bool) rafttest.Outcome { return Run(seed, s.Options) }
+	run := func(seed uint64, withLog bool) rafttest.Outcome {
+		options := s.Options
+		options.LogEvents = withLog
+		return Run(seed, options)
+	}
 	replay := func(trace string) (rafttest.Outcome, error) { // the trace is for people: only its seed counts
 		for line := range strings.Lines(trace) {
 			var seed uint64

@@ -60,7 +60,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 func TestTransactionsOnOneStore(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
-		MustCover: []string{"real client commits", "real client does not know the outcome"},
+		MustCover: []string{"commit", "unknown outcome"},
 	})
 }
 

@@ -1,0 +1,56 @@
+// The faults and features of one seed.
+
+package txntest
+
+import "math/rand/v2"
+
+// swarm says what happens in a run. The zero value has no faults.
+type swarm struct {
+	// Percentages of requests.
+	slow         int // it, or its client, is delayed by seconds
+	lostRequest  int
+	lostResponse int
+	repeated     int // the network delivers it again
+	failed       int // a store or the scheduler returns an unrelated error, without an effect
+	fallback     int // of prewrites: the store can't meet the limit of a fast commit
+
+	// Percentages of transactions.
+	pessimistic int
+	insert      int // its puts demand that there is no value
+	checkOnly   int // it checks a key that it doesn't write
+	unchecked   int // it is pessimistic, and wants no check of the keys that it has not locked
+	forced      int // its pessimistic locks pass newer versions
+	causal      int // its fast commit takes no new timestamp
+
+	faults     []func(*simulation) // one of them happens now and then
+	collects   bool                // there is a collector
+	readsAhead bool                // some reads are at timestamps of the future
+
+	// The physical part of timestamps advances in steps of this size. Within a step they are consecutive, so the timestamps that stores
+	// choose collide with those of the scheduler.
+	clockStepMillis int64
+}
+
+func newSwarm(random *rand.Rand) swarm {
+	pick := func(rates ...int) int { return rates[random.IntN(len(rates))] }
+	fault, feature := func() int { return pick(0, 0, 3, 15) }, func() int { return pick(0, 0, 30, 80) }
+	w := swarm{
+		slow: pick(0, 3, 10, 25), lostRequest: fault(), lostResponse: pick(0, 5, 25), repeated: fault(), failed: fault(), fallback: fault(),
+		pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(),
+		collects: random.IntN(3) > 0, readsAhead: random.IntN(6) == 0, clockStepMillis: int64(pick(1, 2000)),
+	}
+	faults := []func(*simulation){(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore}
+	if w.readsAhead {
+		// Such a read breaks the protocol. Stores and clients survive it only without the features below: see doc/bugs-we-had.md.
+		w.faults = append(w.faults, (*simulation).readAhead)
+	} else {
+		w.unchecked, w.forced = feature(), feature()
+		faults = append(faults, (*simulation).splitOrMerge)
+	}
+	for _, f := range faults {
+		if random.IntN(2) == 0 {
+			w.faults = append(w.faults, f)
+		}
+	}
+	return w
+}
