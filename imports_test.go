@@ -80,7 +80,7 @@ var directions = map[string][]string{
 	"kv/raftstore/snapshot":        {"kv/sys/atomicfile", "kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/raftlog", "raft"},
 	"kv/raftstore/replica":         {"kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "raft"},
 	"kv/raftstore/store":           {"kv/engine", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "raft"},
-	"kv/sim": {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/memcomparable", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot",
+	"kv/sim": {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot",
 		"kv/raftstore/replica", "kv/raftstore/store", "kv/txn", "kv/sim/isolation", "raft", "raft/rafttest", "scheduler/cluster", "scheduler/tso"},
 	"kv/raftstore/store/storetest": {"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "raft",
 		"raft/rafttest"},

@@ -159,6 +159,9 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		t := c.newTransactor((*transactor).runTransactions)
 		c.at(tick, event{kind: evTransactor, transactor: t})
 	}
+	if opts.CollectGarbage {
+		c.at(tick, event{kind: evTransactor, transactor: c.newTransactor((*transactor).runCollector)})
+	}
 	c.at(reportTicks*tick, event{kind: evReports})
 	return c
 }

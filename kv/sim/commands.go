@@ -186,6 +186,9 @@ func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 	if err != nil && p.corrupted {
 		return reply{lost: true}
 	}
+	if errors.As(err, new(*txn.TooOldError)) {
+		p.c.cover("transaction too old")
+	}
 	a.batch = batch
 	a.result = commandResult{value, err}
 	return reply{result: a.result}
@@ -247,12 +250,7 @@ func (t *transactor) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (
 
 // Scan implements percolator.Cluster. It reads the rest of a region.
 func (t *transactor) Scan(_ context.Context, options txn.ScanOptions, read txn.Read) (page percolator.Page, err error) {
-	var keys [][]byte // that may exist, in order
-	for i := range txnKeys {
-		if key := t.c.keyspace.txnKey(i); bytes.Compare(key, options.Start) >= 0 {
-			keys = append(keys, key)
-		}
-	}
+	keys := slices.DeleteFunc(t.c.keyspace.allTxnKeys(), func(key []byte) bool { return bytes.Compare(key, options.Start) < 0 })
 	if len(keys) == 0 {
 		return page, nil
 	}
@@ -394,26 +392,4 @@ func (t *transactor) UnlockKeys(_ context.Context, keys [][]byte, startTS, forUp
 	return t.write("unlock", keys, startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
 		return txn.UnlockKeys(snap, keys, startTS, forUpdateTS)
 	})
-}
-
-// locks returns all locks.
-func (t *transactor) locks() (locks []*txn.KeyIsLockedError, err error) {
-	var keys [][]byte
-	for i := range txnKeys {
-		keys = append(keys, t.c.keyspace.txnKey(i))
-	}
-	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "find locks of", reads: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			var found []*txn.KeyIsLockedError
-			for _, key := range keys {
-				locks, err := txn.ScanLocks(snap, key, append(bytes.Clone(key), 0), txn.MaxTimestamp, 1)
-				if err != nil {
-					return nil, nil, err
-				}
-				found = append(found, locks...)
-			}
-			return found, nil, nil
-		}}
-	}, func(_ [][]byte, found any) { locks = append(locks, found.([]*txn.KeyIsLockedError)...) })
-	return locks, err
 }

@@ -43,6 +43,7 @@
 //	atomic-batch          a batch is visible completely or not at all
 //	fresh                 a lease, and every read, covers all writes that were acknowledged or read on a follower; no lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
+//	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split, merge or restart
 //	locks                 the locks of dead clients can be ended
 //	linearizable          the calls on each key are linearizable (porcupine)
 //	history-undecided     the checker has reached its time limit: make the run shorter
@@ -77,7 +78,8 @@
 // written when it started; the store learns of it later.
 //
 // Clients: a write that reaches its deadline has an unknown outcome. Values are unique, so every read identifies its write.
-// Transactional clients run the real client code, package percolator, and die now and then.
+// Transactional clients run the real client code, package percolator, and die now and then. One of them collects garbage
+// up to the present. Package txntest has more kinds of transactions and of their faults, without Raft.
 //
 // Scheduler: it gets the reports of leaders late or never. So clients and stores get outdated answers.
 //

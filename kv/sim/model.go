@@ -24,6 +24,8 @@ type model struct {
 	writes  map[uint32]writeState // by value
 	swaps   map[uint32]*attempt   // by value, those that were proposed
 	peers   map[uint64]bool       // all ids of peers that were ever used
+
+	collected map[string]uint64 // the safe point of the last collection, by encoded key
 }
 
 // regionModel is the expected state of a region.
@@ -41,6 +43,7 @@ type modelEntry struct {
 	term      uint64
 	hash      uint64
 	checksum  uint64  // of the region's data
+	safePoint uint64  // to which some of that data was collected
 	compactTo uint64  // up to which index it allows the log to be compacted, or 0
 	reported  *uint64 // the result of the first replica, if the entry is a consistency check
 	state     *regionState
@@ -75,7 +78,7 @@ type writeState struct {
 // newModel returns the model of a cluster with regions in key order.
 func newModel(c *Cluster, initial []region.Region) *model {
 	m := &model{c: c, regions: map[uint64]*regionModel{}, writes: map[uint32]writeState{}, swaps: map[uint32]*attempt{},
-		peers: map[uint64]bool{}}
+		peers: map[uint64]bool{}, collected: map[string]uint64{}}
 	for _, r := range initial {
 		state := &regionState{region: r}
 		for _, p := range r.Peers {
@@ -90,7 +93,8 @@ func newModel(c *Cluster, initial []region.Region) *model {
 func (m *model) create(state *regionState) *regionModel {
 	first := replica.InitialPosition
 	g := &regionModel{model: m, id: state.region.ID, acked: first.Index, leaders: map[uint64]uint64{}}
-	g.entries = []modelEntry{{term: first.Term, checksum: m.data.in(state.region.Range).checksum(), state: state}}
+	g.entries = []modelEntry{{term: first.Term, checksum: m.data.in(state.region.Range).checksum(), state: state,
+		safePoint: m.safePointIn(state.region.Range)}}
 	if m.regions[g.id] != nil {
 		m.c.fail("epoch", "a split creates region %d, which exists", g.id)
 	}
@@ -143,7 +147,7 @@ func (g *regionModel) apply(r *replicaState, e *raft.Entry, state *regionState) 
 	if !g.isMerged() { // otherwise the entry has no effect, and some stores have deleted the log
 		r.checkDurableQuorum(e, last.state)
 	}
-	next := modelEntry{term: e.Term, hash: h, checksum: last.checksum, state: last.state}
+	next := modelEntry{term: e.Term, hash: h, checksum: last.checksum, safePoint: last.safePoint, state: last.state}
 	switch {
 	case e.Type == raft.EntryConfChange && len(e.Data) == 0 && last.state.isJoint():
 		next.state = last.state.leaveJoint()
@@ -191,6 +195,7 @@ func (g *regionModel) applyCommand(r *replicaState, e *raft.Entry, next *modelEn
 	}
 	if !g.isMerged() { // otherwise the keys belong to another region now, and this one keeps its old data until it is destroyed
 		next.checksum = g.data.in(next.state.region.Range).checksum()
+		next.safePoint = g.safePointIn(next.state.region.Range)
 	}
 }
 
@@ -202,8 +207,11 @@ func (g *regionModel) applyWrite(r *replicaState, at position, w *command.Write)
 		}
 	}
 	for op := range w.Batch.Ops() {
-		g.data.apply(&op)
+		if !op.RaisesSafePoint() {
+			g.data.apply(&op)
+		}
 	}
+	g.recordCollection(w.Batch)
 }
 
 // recordApplied records where a value was written.

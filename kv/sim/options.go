@@ -22,7 +22,8 @@ type Options struct {
 	Keys        int   // shared by the clients; default 4, and a pair of keys that is written and read together
 	Ticks       int64 // length of the phase with faults, in ticks of 100 ms; default 400
 
-	FollowerReaders int // this many of the clients read from any replica
+	FollowerReaders int  // this many of the clients read from any replica
+	CollectGarbage  bool // one more client collects the garbage of transactions
 
 	Raft   raft.Config    // of every peer
 	Limits replica.Limits // of every store. Zero fields depend on the seed; with NoFaults they are the defaults

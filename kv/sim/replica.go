@@ -255,6 +255,9 @@ func (p *process) overlapping(r *replicaState, keys region.Range) *replicaState 
 func (p *process) checkWrite(b *engine.Batch) {
 	var changed []*replicaState
 	for op := range b.Ops() {
+		if op.RaisesSafePoint() {
+			continue
+		}
 		if op.CF != engine.Meta {
 			p.pairs.apply(&op)
 			continue
@@ -356,6 +359,8 @@ func (r *replicaState) compare() {
 		r.fail("replicas-equal", "the data at %d differs from the model", r.applied)
 	case !want.state.equal(&r.state):
 		r.fail("replicas-equal", "the region at %d is %+v, want %+v", r.applied, r.state, *want.state)
+	default:
+		r.checkSafePoint(want.safePoint)
 	}
 }
 

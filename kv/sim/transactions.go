@@ -30,6 +30,14 @@ func (k *keyspace) txnKey(i int) []byte {
 	return fmt.Appendf(nil, "%s %s", k.name(1+i*k.size()/txnKeys), []string{"list", "register"}[i%2])
 }
 
+// allTxnKeys returns the keys of transactions, in order.
+func (k *keyspace) allTxnKeys() (keys [][]byte) {
+	for i := range txnKeys {
+		keys = append(keys, k.txnKey(i))
+	}
+	return keys
+}
+
 func isList(key string) bool { return strings.HasSuffix(key, "list") }
 
 // transactor is a client that runs one transaction after the other. It is a coroutine, which stops while it waits.
@@ -245,7 +253,7 @@ func (c *Cluster) endTransactions() {
 func (t *transactor) endLocks() {
 	for !t.stopped {
 		t.deadline = t.c.now + txnTime
-		locks, err := t.locks()
+		locks, _, _, err := t.scanLocks(context.Background(), nil, txn.Latest)
 		if err == nil && len(locks) == 0 {
 			return
 		}

@@ -3,7 +3,9 @@
 package txntest
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"tinykv/kv/engine"
@@ -19,7 +21,7 @@ type region struct {
 
 // Errors beyond those of package txn.
 var (
-	errLost   = errors.New("no response")
+	errLost   = fmt.Errorf("no response: %w", context.DeadlineExceeded)
 	errStale  = errors.New("the region has changed")
 	errFailed = errors.New("an unrelated failure")
 )
