@@ -110,3 +110,29 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Press("u")
 	b.Await(`!state.stores[1].drain`)
 }
+
+// These are the buttons that the other tests leave out.
+func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
+	t.Parallel() // it mostly waits
+	b, open := playInBrowser(t)
+	open(1280, 1)
+	press := func(key, result string) {
+		t.Helper()
+		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key))
+		b.Press(key)
+		b.Await(result)
+	}
+	press("a", `state.stores.length === 4 && state.stores[3].state === "alive"`)
+	b.Await(`document.activeElement.className === "cell"`)
+	for range 3 {
+		b.Press(kb.ArrowRight)
+	}
+	press("m", `state.regions[0].peers.length === 3 && state.regions[0].peers.some((p) => p.store === state.stores[3].id)`)
+	press("l", `state.regions[0].leader === state.stores[3].id`)
+	press("s", `state.regions.length === 2`)
+	press("g", `state.regions.length === 1`)
+	press("p", `state.stores[3].state === "paused"`)
+	press("p", `state.stores[3].state === "alive"`)
+	press("c", `state.stores[3].cut`)
+	press("h", `!state.stores[3].cut`)
+}

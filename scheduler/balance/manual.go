@@ -46,6 +46,9 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	if from == to {
 		return nil, invalid("name a store, or two different ones")
 	}
+	if to == 0 && from == r.Leader.StoreID && len(r.Region.Peers) == 1 {
+		return nil, invalid("region %d has only one replica: add another one first", regionID)
+	}
 	all := b.survey(c, now)
 	var source, target *store
 	if from != 0 {

@@ -40,9 +40,12 @@ var faults = []struct {
 			t.Logf("the clients continued after %v", l.awaitProgress(t, recovery).Round(time.Millisecond))
 		}
 	}},
-	{"leadership_is_transferred_without_a_scheduler", func(t *testing.T, c *process.Cluster, l *load) {
+	{"the_leader_changes_without_a_scheduler", func(t *testing.T, c *process.Cluster, l *load) {
 		c.KillScheduler(c.Scheduler)
-		transfer(t, c) // the client finds the leader only by the stores' hints
+		old := leaderOf(t, c)
+		check(t, c.Pause(old))
+		leaderOf(t, c)          // the new leader, because the old one doesn't respond
+		check(t, c.Resume(old)) // the client finds the leader only by the stores' hints
 		l.awaitProgress(t, recovery)
 		check(t, c.StartSchedulers())
 	}},

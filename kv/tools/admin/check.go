@@ -58,7 +58,11 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 	if err != nil {
 		return err
 	}
-	return Command(ctx, r.TLS, leader.Store.StatusAddress, "/check", url.Values{"region": {fmt.Sprint(regionID)}})
+	err = Command(ctx, r.TLS, leader.Store.StatusAddress, "/check", url.Values{"region": {fmt.Sprint(regionID)}})
+	if errors.Is(err, errNotFound) {
+		return errors.New("a standalone store has no replicas to compare")
+	}
+	return err
 }
 
 // compare returns the checksum if all replicas have the same checksum at the same index, and that index is greater than after.

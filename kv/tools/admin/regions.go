@@ -159,7 +159,7 @@ func retry(ctx context.Context, try func() error) (last error) {
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), last)
+			return fmt.Errorf("%s (%w)", strings.TrimPrefix(last.Error(), ErrRetry.Error()+": "), ctx.Err())
 		}
 	}
 }
