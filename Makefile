@@ -108,7 +108,7 @@ crash: ## kill -9 a server while it is written to | KILLS=300
 failover: ## kill -9 the leader of three schedulers under load | KILLS=50
 	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./scheduler -kills $(or $(KILLS),50)
 
-chaos: ## kill, stop and cut off real stores; check what clients saw | ROUNDS=200
+chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
 
 ## Checks of the course

@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/workload"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/txn/mvcc/memcomparable"
@@ -40,7 +40,7 @@ func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string
 			require.NoError(t, f(id))
 		}
 	}
-	duration := chaosFault + time.Duration(random.Int64N(int64(2*chaosFault)))
+	duration := faultDuration(random)
 	switch random.IntN(4) {
 	case 0, 1:
 		each(c.Kill)
@@ -57,6 +57,10 @@ func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string
 	time.Sleep(duration)
 	each(func(id uint64) error { return c.Heal(step(t), id) })
 	return "cut off"
+}
+
+func faultDuration(random *rand.Rand) time.Duration {
+	return chaosFault + time.Duration(random.Int64N(int64(2*chaosFault)))
 }
 
 // regionChanges splits and merges regions, and moves their leaders and replicas.
@@ -103,7 +107,7 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	one := regions[i].Region
 	switch c.random.IntN(4) {
 	case 0:
-		key := fmt.Appendf(nil, "key%d", c.random.IntN(chaosKeys))
+		key := workload.SplitKey(c.random)
 		if c.random.IntN(2) == 0 {
 			key = memcomparable.Encode(account(c.random.IntN(accounts)))
 		}

@@ -249,6 +249,25 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	c.assertNoDirectory()
 }
 
+// The session is that of doc/fail-points.md.
+func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
+	t.Parallel() // it mostly waits
+	c := newCommand(t, "play", "--stores", "3")
+	c.Stderr = &c.out
+	c.start()
+	c.do("failpoint 1 nowhere crash", `no fail point "nowhere": use one of before-write-log.*\n`)
+	c.do("failpoint 1 before-response explode", `use crash, pause.*\n`)
+	for _, id := range []string{"1", "2", "3"} { // on a busy machine the leader may change
+		c.do("failpoint "+id+" before-response crash", "OK\n")
+	}
+	c.do("failpoint 1", `before-response +crash +0\n`)
+	c.do("put a 1", `undetermined.*\n`)
+	c.do("get a", "^1\n")
+	c.do("status", `ended: .*fail point fired.*before-response`)
+	c.press("quit\n")
+	_ = c.Wait() // the status is 1, because some lines have failed
+}
+
 // The lines are those that people type, and that the buttons of the page send.
 func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits

@@ -112,7 +112,7 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		"store that lacks four times as many gets a snapshot")
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+node.ExtraOptimizations())
 	flags.StringSliceVar(&f.Without, "without", nil, "optimizations to turn off, for measurements: "+node.Optimizations())
-	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores")
+	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores, and set fail points")
 	return cmd, f
 }
 

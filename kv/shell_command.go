@@ -94,7 +94,8 @@ func newShell(
 	return shell.New(shell.Options{
 		KV: func(cf string) shell.KV { return c.Raw().CF(cf) }, Transactions: c,
 		Cluster: c.Scheduler(), Regions: admin.Regions{Scheduler: c.Scheduler(), TLS: tls}, Processes: processes,
-		Out: t.out, Err: t.err, JSON: asJSON, Timeout: timeout,
+		FailPoints: admin.FailPoints{Scheduler: c.Scheduler(), TLS: tls},
+		Out:        t.out, Err: t.err, JSON: asJSON, Timeout: timeout,
 	})
 }
 

@@ -32,6 +32,7 @@ type Txn struct {
 	Mode CommitMode
 
 	c         *Client
+	stores    mortalStores
 	core      *percolator.Transaction
 	stopBeats func() // nil: it has no locks yet
 	released  bool   // finish has released the locks, or does so in the background
@@ -44,11 +45,12 @@ type Txn struct {
 func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	core, err := percolator.Begin(ctx, txnStores{c})
-	if err != nil {
+	t := &Txn{c: c, stores: mortalStores{txnStores: txnStores{c}}}
+	var err error
+	if t.core, err = percolator.Begin(ctx, &t.stores); err != nil {
 		return nil, err
 	}
-	return &Txn{c: c, core: core}, nil
+	return t, nil
 }
 
 // RunOptions say how RunWith deals with other transactions.

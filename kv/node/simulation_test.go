@@ -135,8 +135,11 @@ type simulatedClient struct {
 func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors *sync.WaitGroup) {
 	call := func(ctx context.Context, c *workload.Client) error { return c.Call(ctx) }
 	transact := func(ctx context.Context, c *workload.Client) error {
-		if c.Random.IntN(40) == 0 {
+		switch c.Random.IntN(60) {
+		case 0, 1:
 			return c.Transact(ctx, randomTime(c.Random, s.maxFault))
+		case 2:
+			return c.Die(ctx, oneOf(c.Random, client.Prewrite, client.CommitPrimary))
 		}
 		return c.Transact(ctx, 0)
 	}

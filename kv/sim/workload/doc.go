@@ -3,6 +3,7 @@
 //
 //	Client.Call      raw gets, scans, puts, deletes, swaps ──┐                ┌──► linearizable? (porcupine)
 //	Client.Transact  all commit modes, with locks or without ├──► History ──► Check
+//	Client.Die       a commit that stops between its phases  │                │
 //	Client.ReadOld   one snapshot, read again and again    ──┘                └──► snapshot isolation? (kv/sim/isolation)
 //
 // All clients share a few keys, and every written value is unique, so a read identifies its write. The check takes a client at

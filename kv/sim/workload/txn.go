@@ -49,6 +49,26 @@ func (c *Client) newTransaction(txn *client.Txn, begin int64) *transaction {
 	}}
 }
 
+func (c *Client) begin(ctx context.Context) (*transaction, error) {
+	begin := c.next()
+	txn, err := c.KV.Begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return c.newTransaction(txn, begin), nil
+}
+
+// outcomeOf returns what the error of a commit claims.
+func outcomeOf(err error) isolation.Outcome {
+	switch {
+	case err == nil:
+		return isolation.Committed
+	case errors.Is(err, client.ErrUndetermined):
+		return isolation.Unknown
+	}
+	return isolation.Aborted
+}
+
 func (t *transaction) end(outcome isolation.Outcome) {
 	t.record.Outcome, t.record.End = outcome, t.history.next()
 	t.history.mu.Lock()
@@ -67,13 +87,8 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 		attempt = c.newTransaction(txn, begin)
 		return ops(attempt)
 	})
-	switch {
-	case err == nil:
-		attempt.end(isolation.Committed)
-	case attempt != nil && errors.Is(err, client.ErrUndetermined):
-		attempt.end(isolation.Unknown)
-	case attempt != nil:
-		attempt.end(isolation.Aborted)
+	if attempt != nil {
+		attempt.end(outcomeOf(err))
 	}
 	return err
 }
@@ -101,16 +116,45 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	}))
 }
 
-// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It continues after errors: one store may
-// refuse a snapshot whose versions are collected, and the next store may not know that.
-func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
-	begin := c.next()
-	txn, err := c.KV.Begin(ctx)
+// Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats that after a conflict.
+func (c *Client) Die(ctx context.Context, after client.CommitPhase) error {
+	for {
+		if err := c.dieOnce(ctx, after); !client.IsConflict(err) {
+			return c.count("dying transactions", err)
+		}
+	}
+}
+
+func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
+	t, err := c.begin(ctx)
 	if err != nil {
 		return err
 	}
-	defer txn.Rollback()
-	t, keys := c.newTransaction(txn, begin), txnKeys(c.generation())
+	defer t.Rollback()
+	t.locks = c.Random.IntN(2) == 0
+	for keys := txnKeys(c.generation()); err == nil && len(t.record.Ops) < 4; {
+		err = t.write(ctx, keys[c.Random.IntN(Keys)])
+	}
+	if err == nil {
+		err = t.CommitAndDie(ctx, after)
+	}
+	if err == nil && after == client.Prewrite {
+		t.end(isolation.Aborted)
+	} else {
+		t.end(outcomeOf(err))
+	}
+	return err
+}
+
+// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It continues after errors: one store may
+// refuse a snapshot whose versions are collected, and the next store may not know that.
+func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
+	t, err := c.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Rollback()
+	keys := txnKeys(c.generation())
 	for ctx.Err() == nil {
 		_ = c.count("old reads", c.readSome(ctx, t, keys))
 		time.Sleep(interval)

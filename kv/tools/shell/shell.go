@@ -63,6 +63,7 @@ type Options struct {
 	Transactions Transactions
 	Cluster      Cluster
 	Regions      Regions
+	FailPoints   FailPoints
 	// Processes adds commands that inject faults; may be nil.
 	Processes Processes
 

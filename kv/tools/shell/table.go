@@ -58,7 +58,7 @@ type table []command
 
 // newTable returns the commands of a shell. Those that inject faults need processes.
 func newTable(processes Processes) table {
-	cluster := slices.Concat(clusterCommands(), regionCommands())
+	cluster := append(slices.Concat(clusterCommands(), regionCommands()), failPointCommand())
 	if processes == nil {
 		return slices.Concat(dataCommands(), transactionCommands(), cluster, shellCommands())
 	}

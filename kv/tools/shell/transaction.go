@@ -32,7 +32,11 @@ func transactionCommands() []command {
 				"  Transactions have data of their own: outside of one, get and put use raw pairs.",
 			run: runBegin,
 		},
-		{name: "commit", short: "make all writes of the transaction visible", run: runCommit},
+		{
+			name: "commit", short: "make all writes of the transaction visible",
+			flags:   []flag{{name: "die-after", value: "PHASE", short: "stop as a killed client does: after prewrite, or after primary"}},
+			example: []string{"commit --die-after primary"}, run: runCommit,
+		},
 		{name: "rollback", short: "end the transaction without a change", run: runRollback},
 		{
 			name: "lock", args: "KEY...", min: 1, max: -1, short: "lock keys until the transaction ends",
@@ -56,13 +60,30 @@ func runBegin(ctx context.Context, s *Shell, _ input) (result, error) {
 	return textResult{"transaction " + formatTS(s.txn.StartTS())}, nil
 }
 
-func runCommit(ctx context.Context, s *Shell, _ input) (result, error) {
+func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
 	if s.txn == nil {
 		return nil, errNoTransaction
+	}
+	if in.has("die-after") {
+		return s.commitAndDie(ctx, in.flags["die-after"])
 	}
 	err := s.txn.Commit(ctx)
 	s.txn = nil
 	return okResult{true}, explain(err)
+}
+
+func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) {
+	after, text := client.Prewrite, "died after the prewrite: the keys stay locked until another client rolls them back"
+	switch phase {
+	case "prewrite":
+	case "primary":
+		after, text = client.CommitPrimary, "died after the commit of the primary: other keys stay locked until another client commits them"
+	default:
+		return nil, fmt.Errorf("--die-after %s: use prewrite or primary", truncate([]byte(phase)))
+	}
+	err := s.txn.CommitAndDie(ctx, after)
+	s.txn = nil
+	return textResult{text}, explain(err)
 }
 
 func runRollback(_ context.Context, s *Shell, _ input) (result, error) {

@@ -86,7 +86,8 @@ func TestCommandsNeedOrRefuseATransaction(t *testing.T) {
 	}
 	require.NoError(t, s.RunLine(t.Context(), "begin"))
 	for line, want := range map[string]string{
-		"begin": "has not ended", "cas a 1 2": "raw pairs", "batch-put a 1": "raw pairs", "put a 1 --ttl 5": "no --ttl",
+		"begin": "has not ended", "commit --die-after lunch": "use prewrite or primary",
+		"cas a 1 2": "raw pairs", "batch-put a 1": "raw pairs", "put a 1 --ttl 5": "no --ttl",
 	} {
 		assert.ErrorContains(t, s.RunLine(t.Context(), line), want, line)
 	}

@@ -1,0 +1,99 @@
+// Fail points in TestChaos: stores crash, pause and fail at named points, and clients die between the phases of a commit.
+
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/node"
+	"tinykv/kv/sim/workload"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/play"
+)
+
+// failPoints injects faults at the points of a cluster.
+type failPoints struct {
+	admin.FailPoints
+	cluster *play.Cluster
+	dir     string // has the logs of the stores
+	client  *workload.Client
+	random  *rand.Rand
+	next    []func(*testing.T) (fault string)
+}
+
+// inject injects the next fault. Each comes once before any comes again.
+func (f *failPoints) inject(t *testing.T) (fault string) {
+	if len(f.next) == 0 {
+		f.plan()
+	}
+	next := f.next[0]
+	f.next = f.next[1:]
+	return next(t)
+}
+
+func (f *failPoints) plan() {
+	for _, name := range node.FailPoints {
+		for _, task := range []string{"crash", "pause", "fail"} {
+			if name != "before-read" || task != "fail" { // that would fail a call, and all calls must succeed
+				f.next = append(f.next, func(t *testing.T) string { f.fire(t, name, task); return task + " at a fail point" })
+			}
+		}
+	}
+	for _, after := range slices.Repeat([]client.CommitPhase{client.Prewrite, client.CommitPrimary}, 3) {
+		f.next = append(f.next, func(t *testing.T) string {
+			require.NoError(t, f.client.Die(step(t), after))
+			return "dead client"
+		})
+	}
+	f.random.Shuffle(len(f.next), func(i, j int) { f.next[i], f.next[j] = f.next[j], f.next[i] })
+}
+
+// fire sets a point on one store after the other until it fires: only some stores get a snapshot soon. Then it ends the fault.
+func (f *failPoints) fire(t *testing.T, name, task string) {
+	stores, before, limit := f.cluster.Stores(), f.fired(t, name), step(t)
+	f.random.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
+	set := 0
+	for ; f.fired(t, name) == before; time.Sleep(chaosFault) {
+		require.NoError(t, limit.Err(), "the fail point %s has not fired", name)
+		if set < len(stores) {
+			if err := f.Set(limit, stores[set], name, "1*"+task); task == "pause" { // otherwise the store may end before it answers
+				require.NoError(t, err)
+			}
+			set++
+		}
+	}
+	if task == "crash" {
+		assert.Eventually(t, func() bool {
+			return slices.ContainsFunc(f.cluster.List(limit), func(s play.Store) bool { return strings.HasPrefix(s.State, "ended") })
+		}, stepLimit, chaosPause, "no store has crashed at %s", name)
+	}
+	time.Sleep(faultDuration(f.random) - chaosFault)
+	for _, id := range stores[:set] {
+		if task == "pause" {
+			require.NoError(t, f.Set(step(t), id, name, "off"))
+		} else {
+			require.NoError(t, f.cluster.Restart(step(t), id), "after %s at %s", task, name)
+		}
+	}
+}
+
+// fired returns how often the stores have logged that a point fired. A store that has crashed can't be asked.
+func (f *failPoints) fired(t *testing.T, name string) (n int) {
+	for i := range f.cluster.Stores() {
+		log, err := os.ReadFile(filepath.Join(f.dir, fmt.Sprintf("store%d.log", i+1)))
+		require.NoError(t, err)
+		n += strings.Count(string(log), "name="+name+" ")
+	}
+	return n
+}

@@ -1,0 +1,49 @@
+// A commit whose client dies halfway, for tests and for people who want to see what other clients do about its locks.
+
+package client
+
+import (
+	"context"
+	"errors"
+)
+
+// CommitPhase is a phase of a two-phase commit.
+type CommitPhase uint8
+
+// The phases after which a client can die.
+const (
+	Prewrite      CommitPhase = iota + 1 // all keys are locked; other clients roll the transaction back when its locks have expired
+	CommitPrimary                        // the primary is committed, and so is the transaction; other clients commit the other keys
+)
+
+var errDied = errors.New("the client has died")
+
+// CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had been killed there. It returns nil
+// if the commit got that far, and otherwise the errors of Commit. The transaction has ended in any case.
+func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
+	t.Mode, t.stores.diesAfter = TwoPhase, after
+	if err := t.Commit(ctx); !errors.Is(err, errDied) {
+		return err
+	}
+	return nil
+}
+
+// mortalStores is the percolator.Cluster of one transaction.
+type mortalStores struct {
+	txnStores
+	diesAfter CommitPhase // 0: never
+}
+
+// CommitPrimary implements percolator.Cluster. After an unknown error here, a transaction leaves its locks as they are.
+func (s *mortalStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
+	switch s.diesAfter {
+	case Prewrite:
+		return nil, errDied
+	case CommitPrimary:
+		if _, err := s.txnStores.CommitPrimary(ctx, keys[:1], startTS, commitTS); err != nil {
+			return nil, err
+		}
+		return nil, errDied
+	}
+	return s.txnStores.CommitPrimary(ctx, keys, startTS, commitTS)
+}

@@ -1,0 +1,49 @@
+// The fail points of stores that run with --faults.
+
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"tinykv/kv/sys/failpoint"
+	"tinykv/kv/sys/security"
+)
+
+// FailPoints sets and lists the fail points of stores. Errors are one line.
+type FailPoints struct {
+	Scheduler Scheduler
+	TLS       *security.TLS // nil: plain connections
+}
+
+// Set gives a fail point of a store an action: see package failpoint.
+func (f FailPoints) Set(ctx context.Context, storeID uint64, name, action string) error {
+	return f.call(ctx, storeID, http.MethodPut, "/fail/"+url.PathEscape(name), strings.NewReader(action), ignoreBody)
+}
+
+// List returns all fail points of a store.
+func (f FailPoints) List(ctx context.Context, storeID uint64) (states []failpoint.State, err error) {
+	err = f.call(ctx, storeID, http.MethodGet, "/fail", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&states) })
+	return states, err
+}
+
+func (f FailPoints) call(ctx context.Context, storeID uint64, method, path string, body io.Reader, read func(io.Reader) error) error {
+	info, err := f.Scheduler.Store(ctx, storeID)
+	if err != nil {
+		return err
+	}
+	switch err := call(ctx, f.TLS, method, info.Store.StatusAddress+path, body, read); {
+	case errors.Is(err, errNotFound):
+		return fmt.Errorf("store %d has no fail points: only a store of a cluster that runs with --faults has them", storeID)
+	case errors.Is(err, ErrRetry):
+		return fmt.Errorf("store %d does not answer; if it has crashed, start it again (%w)", storeID, err)
+	default:
+		return err
+	}
+}

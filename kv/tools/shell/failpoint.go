@@ -1,0 +1,44 @@
+// The command failpoint: a store crashes, pauses or fails at a named point.
+
+package shell
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"tinykv/kv/sys/failpoint"
+)
+
+// FailPoints sets and lists the fail points of stores. It is an admin.FailPoints.
+type FailPoints interface {
+	Set(ctx context.Context, store uint64, name, action string) error
+	List(ctx context.Context, store uint64) ([]failpoint.State, error)
+}
+
+func failPointCommand() command {
+	return command{
+		name: "failpoint", args: "STORE [NAME ACTION]", min: 1, max: 3, short: "make a store crash, pause or fail at a named point",
+		long: "With only a store, it lists the points. ACTION is crash, pause, fail, sleep(MS) or off.\n" +
+			"  20%fail fails at 20% of the hits, and 3*fail three times. The store must run with --faults.",
+		example: []string{"failpoint 2", "failpoint 2 after-write-log crash"}, run: runFailPoint,
+	}
+}
+
+func runFailPoint(ctx context.Context, s *Shell, in input) (result, error) {
+	ids, err := parseIDs(in.args[:1])
+	switch {
+	case err != nil:
+		return nil, err
+	case len(in.args) == 2:
+		return nil, errors.New("name an action, too: crash, pause, fail, sleep(MS) or off")
+	case len(in.args) == 3:
+		return okResult{true}, s.opts.FailPoints.Set(ctx, ids[0], string(in.args[1]), string(in.args[2]))
+	}
+	states, err := s.opts.FailPoints.List(ctx, ids[0])
+	table := tableResult{Columns: []string{"NAME", "ACTION", "FIRED"}}
+	for _, p := range states {
+		table.Rows = append(table.Rows, []string{p.Name, p.Action, strconv.Itoa(p.Fired)})
+	}
+	return table, err
+}
