@@ -17,12 +17,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"tinykv/kv/client"
 	"tinykv/kv/sim/workload"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	scheduler "tinykv/scheduler/server"
@@ -35,6 +38,7 @@ type nemesis struct {
 	random   *rand.Rand
 	favorite *machine       // it gets most faults, in some runs
 	kv       *client.Client // for changes of regions
+	sockets  *sockets       // of kv
 	end      time.Time      // of all faults so far
 }
 
@@ -59,6 +63,11 @@ var faultKinds = map[string]action{
 	"fail point crashes":       func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "crash") },
 	"fail point fails":         func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "30%fail") },
 	"fail point pauses":        func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "50%2*pause") },
+	"slow store": func(n *nemesis, m *machine, d time.Duration) { // it widens the windows in which goroutines can overtake each other
+		for _, name := range FailPoints {
+			n.enable(m, d, name, fmt.Sprintf("%d%%sleep(%d)", oneOf(n.random, 0, 10, 50), randomTime(n.random, time.Second).Milliseconds()))
+		}
+	},
 	"reads fail": func(n *nemesis, _ *machine, d time.Duration) {
 		for _, m := range n.machines {
 			n.enable(m, d, beforeRead, "20%fail")
@@ -145,7 +154,7 @@ var changeKinds = map[string]action{
 		n.inBackground("safe point advanced", func(ctx context.Context) bool {
 			now, err := n.kv.Scheduler().Timestamp(ctx)
 			if err == nil {
-				_, err = n.kv.CollectGarbage(ctx, now.Uint64()-age)
+				err = n.collectGarbage(ctx, now.Uint64()-age)
 			}
 			return err == nil
 		})
@@ -267,6 +276,27 @@ func (n *nemesis) inBackground(success string, change func(context.Context) bool
 			n.log.Info(success)
 		}
 	})
+}
+
+// collectGarbage advances the safe point. Then it asks the leaders to collect at once, as TiKV's clients may: by themselves they do it
+// only every ten seconds.
+func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
+	safePoint, err := n.kv.CollectGarbage(ctx, upTo)
+	for _, m := range n.machines {
+		s := m.store()
+		if err != nil || s == nil {
+			continue
+		}
+		conn, err := grpc.NewClient("passthrough:///"+m.cfg.Addr, append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		for _, rc := range s.Contexts() {
+			_, _ = tikvpb.NewTikvClient(conn).KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint}) // it may no longer lead
+		}
+	}
+	return err
 }
 
 // loseCalls makes some unary calls to stores fail as if their connection had broken. The store has executed such a request already,

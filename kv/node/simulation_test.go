@@ -83,7 +83,7 @@ func (s *simulation) run() {
 	var actors sync.WaitGroup
 	s.startClients(ctx, random, &actors)
 	faults, changes := newNemesis(s, someOf(random, faultKinds, 0.4)), newNemesis(s, someOf(random, changeKinds, 0.8))
-	changes.kv, _ = s.connect("10.0.3.1", client.Options{})
+	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
 	faultPause, changePause := oneOf(random, 1500*time.Millisecond, 4*time.Second), oneOf(random, time.Second/2, 2*time.Second)
 	actors.Go(func() { faults.run(ctx, faultKinds, faultPause) })
 	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/kv/sys/failpoint"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	scheduler "tinykv/scheduler/client"
@@ -32,6 +33,14 @@ func (m *memoryCluster) AddPeer(_ context.Context, region, store uint64) error {
 
 func (m *memoryCluster) RemovePeer(_ context.Context, region, store uint64) error {
 	return m.record("remove", region, store)
+}
+
+func (m *memoryCluster) Set(_ context.Context, store uint64, name, action string) error {
+	return m.record(name+" "+action, store)
+}
+
+func (m *memoryCluster) List(context.Context, uint64) ([]failpoint.State, error) {
+	return nil, m.failed
 }
 
 func (m *memoryCluster) Move(_ context.Context, region, from, to uint64) error {

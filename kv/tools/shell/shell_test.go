@@ -41,7 +41,7 @@ func (m *memoryCluster) API(context.Context) (scheduler.API, error) { return m.a
 
 func (m *memoryCluster) shell(out, errs *bytes.Buffer, asJSON bool) *Shell {
 	kv := func(cf string) KV { m.cfs = append(m.cfs, cf); return m }
-	return New(Options{KV: kv, Transactions: m, Cluster: m, Regions: m, Out: out, Err: errs, JSON: asJSON})
+	return New(Options{KV: kv, Transactions: m, Cluster: m, Regions: m, FailPoints: m, Out: out, Err: errs, JSON: asJSON})
 }
 
 func (m *memoryCluster) Begin(context.Context) (*client.Txn, error) { return nil, m.failed }
@@ -373,6 +373,7 @@ func TestCommandsReturnClientErrors(t *testing.T) {
 		"batch-put": "a 1", "batch-delete": "a", "region": "a", "mvcc": "a",
 		"remove-store": "2", "drain": "2", "undrain": "2",
 		"split": "a", "transfer": "1 2", "add-peer": "1 2", "remove-peer": "1 2", "move": "1 2 3", "merge": "1 2", "check": "1",
+		"failpoint": "1",
 	}
 	for _, c := range newTable(nil) {
 		if slices.Contains([]string{"cf", "help", "quit", "commit", "rollback", "lock"}, c.name) {

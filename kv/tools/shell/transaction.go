@@ -34,8 +34,8 @@ func transactionCommands() []command {
 		},
 		{
 			name: "commit", short: "make all writes of the transaction visible",
-			flags:   []flag{{name: "die-after", value: "PHASE", short: "stop as a killed client does: after prewrite, or after primary"}},
-			example: []string{"commit --die-after primary"}, run: runCommit,
+			flags: []flag{{name: "die-after", value: "PHASE", short: "stop as a killed client does: after prewrite, or after primary"}},
+			run:   runCommit,
 		},
 		{name: "rollback", short: "end the transaction without a change", run: runRollback},
 		{
