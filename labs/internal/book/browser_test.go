@@ -20,6 +20,7 @@ import (
 
 const measurePage = `(() => {
 	const scales = [...document.querySelectorAll("main img[src$='.svg'], .drawing svg")].map((e) => e.clientWidth / (e.naturalWidth ?? e.getAttribute("width")));
+	scrollTo(0, document.body.scrollHeight / 2); // the menu must stay
 	const current = document.querySelector("nav [aria-current]"), box = current.getBoundingClientRect();
 	return {
 		width: document.documentElement.scrollWidth, scale: Math.min(1, ...scales),
@@ -42,6 +43,9 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 					continue // not a page of the book, or the English page once more
 				}
 				b.Open(server.URL+"/"+name, width, 800)
+				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {
+					b.Screenshot(fmt.Sprint(strings.ReplaceAll(name, "/", "-"), "-", width))
+				}
 				var page struct {
 					Width         int
 					Scale         float64
@@ -51,9 +55,6 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 				assert.LessOrEqual(t, page.Width, width, name)
 				assert.GreaterOrEqual(t, page.Scale, 0.69, "%s: the scale of its smallest drawing", name)
 				assert.True(t, page.CurrentInView, "%s: the menu should show the open page", name)
-				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {
-					b.Screenshot(fmt.Sprint(strings.ReplaceAll(name, "/", "-"), "-", width))
-				}
 			}
 		})
 	}
