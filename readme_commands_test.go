@@ -67,8 +67,8 @@ func TestReadmeCommandsRun(t *testing.T) {
 			fmt.Fprintln(&printed, line)
 		}
 	}
-	// The reader of the README also opens the book in the new workspace.
-	for _, line := range append(blocks(t, "sh"), "make book EXPORT=site") {
+	// The last command finds links to files that a workspace lacks.
+	for _, line := range append(blocks(t, "sh"), "bin/labs book --export site") {
 		t.Log(line)
 		command, comment, _ := strings.Cut(line, "#")
 		command = strings.TrimSpace(command)
