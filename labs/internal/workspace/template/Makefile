@@ -55,7 +55,7 @@ debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine
 		overlay=$$($(LABS) overlay --current) && \
 		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)'
 
-solution: labs ## take the reference's code, after asking: make solution STAGE={{.First.ID}}
+solution: labs ## take the reference's code: make solution STAGE={{.First.ID}}
 	@$(call need,solution STAGE={{.First.ID}}) $(LABS) solution $(STAGE)
 
 catchup: labs ## the same for unfinished earlier stages: make catchup STAGE={{.Second.ID}} | ALL=1
