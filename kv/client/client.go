@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/region"
+	"tinykv/kv/client/routing"
 	scheduler "tinykv/scheduler/client"
 )
 
@@ -86,7 +86,7 @@ type Client struct {
 	seeds  *rand.Rand
 
 	mu        sync.Mutex // guards all below
-	cache     cache
+	cache     routing.Cache
 	addresses map[uint64]string    // by store; the first lookup fetches all addresses
 	moved     map[uint64]bool      // stores that may have another address now
 	failedAt  map[uint64]time.Time // by store: the last follower read without a response
@@ -156,9 +156,12 @@ func (c *Client) newBackoff() *backoff {
 	return newBackoff(c.seeds.Uint64())
 }
 
+// regionLocation is a region, and the peer to which requests for it go.
+type regionLocation = routing.Location
+
 // locate returns the region of a key, from the cache or the scheduler. It returns false if the scheduler has none at present.
 func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, error) {
-	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.find(key) },
+	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.Find(key) },
 		func(ctx context.Context) (scheduler.RegionInfo, bool, error) { return c.scheduler.Region(ctx, key) })
 }
 
@@ -170,7 +173,7 @@ func (c *Client) locateWith(
 	c.mu.Lock()
 	cached, ok := find()
 	c.mu.Unlock()
-	if ok && !cached.outdated {
+	if ok && !cached.Outdated {
 		return cached, true, nil
 	}
 	if ok {
@@ -183,11 +186,11 @@ func (c *Client) locateWith(
 	defer c.mu.Unlock()
 	switch {
 	case err == nil && known:
-		c.cache.insert(info.Region, info.Leader)
+		c.cache.Insert(info.Region, info.Leader)
 		at, ok := find()
 		return at, ok, nil
 	case ok:
-		c.cache.setOutdated(cached.region, false) // until a store reports it as outdated again
+		c.cache.SetOutdated(cached.Region, false) // until a store reports it as outdated again
 		return cached, true, nil
 	}
 	return regionLocation{}, false, err
@@ -204,14 +207,14 @@ var maxKey = func() []byte {
 
 // locateBefore returns the region of the keys right before end. An empty end is beyond the last key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
-	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.findBefore(end) },
+	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.FindBefore(end) },
 		func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
 			key := end
 			if len(key) == 0 {
 				key = maxKey
 			}
 			info, known, err := c.scheduler.Region(ctx, key)
-			if err == nil && known && !holdsBefore(info.Region.Range, end) { // end is the start of that region
+			if err == nil && known && !routing.HoldsBefore(info.Region.Range, end) { // end is the start of that region
 				return c.scheduler.PrevRegion(ctx, key)
 			}
 			return info, known, err
@@ -251,25 +254,9 @@ func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, erro
 func (c *Client) updateCache(at regionLocation, action errorAction) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cache.markReachable(at)
-	if action.leader != (region.Peer{}) {
-		c.cache.setLeader(at.region, action.leader)
-	}
-	if len(action.regions) > 0 {
-		c.cache.setOutdated(at.region, true)
-		for _, r := range action.regions {
-			leader, _ := r.PeerOn(at.peer.StoreID) // it probably leads, since it led the region before
-			c.cache.insert(r, leader)
-		}
-	}
-	if action.invalidateRegion {
-		c.cache.setOutdated(at.region, true)
-	}
-	if action.tryNextPeer {
-		c.cache.markUnreachable(at)
-	}
+	c.cache.Correct(at, action.cause)
 	if action.invalidateStore {
-		c.moved[at.peer.StoreID] = true
+		c.moved[at.Peer.StoreID] = true
 	}
 }
 
@@ -277,8 +264,8 @@ func (c *Client) updateCache(at regionLocation, action errorAction) {
 func (c *Client) markUnreachable(at regionLocation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cache.markUnreachable(at)
-	c.moved[at.peer.StoreID] = true
+	c.cache.MarkUnreachable(at)
+	c.moved[at.Peer.StoreID] = true
 }
 
 // sleep waits for d, unless the call must end first. Error: that of ended.

@@ -25,7 +25,7 @@ var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL",
 // readFromFollower returns the response of a follower; false if the request must go to the leader.
 func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (response, bool) {
 	var found bool
-	if at.peer, found = c.chooseFollower(at); !found {
+	if at.Peer, found = c.chooseFollower(at); !found {
 		return nil, false
 	}
 	limit := followerTimeout
@@ -41,14 +41,14 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	attempt, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var res response
-	addr, err := c.storeAddress(attempt, at.peer.StoreID)
+	addr, err := c.storeAddress(attempt, at.Peer.StoreID)
 	if err == nil {
 		res, err = c.stores.send(attempt, addr, req)
 	}
 	if err != nil && ctx.Err() == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.failedAt[at.peer.StoreID], c.moved[at.peer.StoreID] = time.Now(), true
+		c.failedAt[at.Peer.StoreID], c.moved[at.Peer.StoreID] = time.Now(), true
 	}
 	return res, err == nil && res.GetRegionError() == nil
 }
@@ -56,8 +56,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 // chooseFollower returns a random follower whose store hasn't failed lately.
 func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
 	c.mu.Lock()
-	followers := slices.DeleteFunc(slices.Clone(at.region.Peers), func(p region.Peer) bool {
-		return p == at.peer || time.Since(c.failedAt[p.StoreID]) < followerPause
+	followers := slices.DeleteFunc(slices.Clone(at.Region.Peers), func(p region.Peer) bool {
+		return p == at.Peer || time.Since(c.failedAt[p.StoreID]) < followerPause
 	})
 	c.mu.Unlock()
 	if len(followers) == 0 {

@@ -66,7 +66,7 @@ func (s txnStores) scanLocks(
 	if n := len(locks); n == limit {
 		return locks, scan.after(locks[n-1].Key), true, nil
 	}
-	keys, err := userRange(at.region.Range)
+	keys, err := userRange(at.Region.Range)
 	next, more = scan.nextRegion(keys)
 	return locks, next, more, err
 }

@@ -90,7 +90,7 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 					if i == regions-1 {
 						r.Range.End = nil
 					}
-					c.cache.insert(r, r.Peers[0])
+					c.cache.Insert(r, r.Peers[0])
 				}
 				begun := time.Now()
 				require.NoError(t, test.call(t.Context(), c.Raw()))

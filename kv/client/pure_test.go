@@ -1,4 +1,4 @@
-// The parts without I/O: cache, backoff and classification of errors. Retries run in virtual time.
+// The parts without I/O: backoff and classification of errors. Retries run in virtual time.
 
 package client
 
@@ -32,94 +32,6 @@ func reg(text string) region.Region {
 	return r
 }
 
-func (c *cache) String() string {
-	var words []string
-	for _, e := range c.entries {
-		word := fmt.Sprintf("%d:%s-%s@%d", e.region.ID, e.region.Range.Start, e.region.Range.End, e.peer.StoreID)
-		if e.outdated {
-			word += "?"
-		}
-		words = append(words, word)
-	}
-	return strings.Join(words, " ")
-}
-
-func TestCacheKeepsTheNewestEpoch(t *testing.T) {
-	for _, c := range []struct {
-		learn []string
-		want  string
-	}{
-		{[]string{"1 .-. 1", "1 .-g 2"}, "1:-g@1"},
-		{[]string{"1 .-g 2", "1 .-. 1"}, "1:-g@1"}, // the scheduler returned an older region than a store
-		{[]string{"1 .-g 2", "2 g-. 2"}, "1:-g@1 2:g-@1"},
-		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 1"}, "1:-g@1 2:g-@1"},
-		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 3"}, "3:-@1"},
-		{[]string{"1 .-g 2", "2 f-. 2"}, "2:f-@1"}, // for equal versions, the later region wins
-		{[]string{"1 .-g 2", "1 .-g 2"}, "1:-g@1"},
-		{[]string{"1 g-a 2"}, ""},
-	} {
-		var got cache
-		for _, text := range c.learn {
-			r := reg(text)
-			got.insert(r, r.Peers[0])
-		}
-		assert.Equal(t, c.want, got.String(), "learn %v", c.learn)
-	}
-}
-
-func TestCacheFindsRegionByKeyAndByEndKey(t *testing.T) {
-	var c cache
-	for _, text := range []string{"1 .-g 1", "2 g-p 1", "3 t-. 1"} {
-		c.insert(reg(text), region.Peer{})
-	}
-	for _, q := range []struct {
-		key          string
-		find, before uint64
-	}{
-		{"", 1, 3}, {"a", 1, 1}, {"g", 2, 1}, {"h", 2, 2}, {"p", 0, 2}, {"q", 0, 0}, {"t", 3, 0}, {"u", 3, 3},
-	} {
-		at, ok := c.find([]byte(q.key))
-		assert.Equal(t, q.find, at.region.ID, "find %q", q.key)
-		assert.Equal(t, q.find != 0, ok, "find %q", q.key)
-		at, ok = c.findBefore([]byte(q.key))
-		assert.Equal(t, q.before, at.region.ID, "before %q", q.key)
-		assert.Equal(t, q.before != 0, ok, "before %q", q.key)
-	}
-}
-
-func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
-	var c cache
-	r := reg("1 .-. 1")
-	c.insert(r, r.Peers[1])
-	var tried []uint64
-	for range 10 {
-		at, _ := c.find([]byte("k"))
-		if at.outdated {
-			break
-		}
-		tried = append(tried, at.peer.StoreID)
-		c.markUnreachable(at)
-	}
-	assert.Equal(t, "[2 3 1]", fmt.Sprint(tried))
-
-	c.insert(r, r.Peers[0])
-	stale := regionLocation{region: r, peer: r.Peers[2]}
-	c.markUnreachable(stale) // the cache already has another peer
-	c.setLeader(r, r.Peers[2])
-	c.setLeader(reg("1 .-. 9"), r.Peers[1]) // the cache has another epoch
-	assert.Equal(t, "1:-@3", c.String())
-	c.setLeader(r, region.Peer{ID: 99, StoreID: 9})
-	assert.Equal(t, "1:-@3?", c.String())
-}
-
-func TestAnyRegionReplacesAnOutdatedOne(t *testing.T) {
-	var c cache
-	c.insert(reg("1 .-. 5"), region.Peer{})
-	c.setOutdated(reg("1 .-. 5"), true)
-	c.insert(reg("2 .-g 3"), region.Peer{})
-	assert.Equal(t, "2:-g@1", c.String())
-}
-
 func TestBackoffDoublesWithinBoundsAndIsSeeded(t *testing.T) {
 	for why := range numReasons {
 		p := backoffRanges[why]
@@ -142,18 +54,18 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 		err  *errorpb.Error
 		want errorAction
 	}{
-		{&errorpb.Error{NotLeader: &errorpb.NotLeader{}}, errorAction{tryNextPeer: true, reason: noLeader}},
-		{&errorpb.Error{EpochNotMatch: hint}, errorAction{invalidateRegion: true, reason: staleRegion}},
-		{&errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}}, errorAction{invalidateRegion: true, reason: staleRegion}},
-		{&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}}, errorAction{invalidateRegion: true, invalidateStore: true,
+		{&errorpb.Error{NotLeader: &errorpb.NotLeader{}}, errorAction{cause: &region.NotLeaderError{}, reason: noLeader}},
+		{&errorpb.Error{EpochNotMatch: hint}, errorAction{cause: &region.EpochNotMatchError{}, reason: staleRegion}},
+		{&errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}}, errorAction{cause: errRegionMoved, reason: staleRegion}},
+		{&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}}, errorAction{cause: errRegionMoved, invalidateStore: true,
 			reason: staleRegion}},
 		{&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 60}}, errorAction{reason: busy,
 			backoffHint: maxBackoffHint}},
 		{&errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, errorAction{permanent: true}},
 		{&errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}, errorAction{reason: noLeader}},
-		{&errorpb.Error{Message: "new"}, errorAction{invalidateRegion: true, reason: staleRegion}},
+		{&errorpb.Error{Message: "new"}, errorAction{cause: errRegionMoved, reason: staleRegion}},
 	} {
-		assert.Equal(t, fmt.Sprint(c.want), fmt.Sprint(classify(c.err)), "%v", c.err)
+		assert.Equal(t, c.want, classify(c.err), "%v", c.err)
 	}
 }
 
@@ -182,7 +94,7 @@ func newScriptedClient(t *testing.T, answers ...*errorpb.Error) (*Client, *scrip
 	s := &scriptedTransport{answers: answers, began: time.Now()}
 	c.stores = s
 	r := reg("1 .-. 1")
-	c.cache.insert(r, r.Peers[0])
+	c.cache.Insert(r, r.Peers[0])
 	for store := uint64(1); store <= 3; store++ {
 		c.addresses[store] = fmt.Sprintf("kv%d:1", store)
 	}

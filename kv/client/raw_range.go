@@ -83,7 +83,7 @@ func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit 
 // firstRegion implements pageReader.
 func (r Raw) firstRegion(ctx context.Context, opts ScanOptions) (region.Range, bool) {
 	at, known, err := r.find(opts)(ctx)
-	return at.region.Range, known && err == nil
+	return at.Region.Range, known && err == nil
 }
 
 // find locates the region in which a scan begins.
@@ -116,7 +116,7 @@ func (r Raw) pageOf(
 	}
 	res, at, err := r.c.call(ctx, what, reads, r.find(opts), func(at regionLocation, kv *kvrpcpb.Context) request {
 		return rawScan(&kvrpcpb.RawScanRequest{
-			Context: kv, StartKey: opts.Start, EndKey: opts.clip(at.region.Range), Limit: uint32(limit),
+			Context: kv, StartKey: opts.Start, EndKey: opts.clip(at.Region.Range), Limit: uint32(limit),
 			KeyOnly: opts.KeyOnly, Reverse: opts.Reverse, Cf: r.cf,
 		})
 	})
@@ -136,7 +136,7 @@ func (r Raw) pageOf(
 	if len(pairs) >= limit { // the region can have more
 		return pairs, opts.after(pairs[len(pairs)-1].Key), true, nil
 	}
-	next, more = opts.nextRegion(at.region.Range)
+	next, more = opts.nextRegion(at.Region.Range)
 	return pairs, next, more, nil
 }
 

@@ -16,18 +16,17 @@ type errorAction struct {
 	permanent bool // a retry can't succeed
 	tooLarge  bool // permanent, but a smaller request can succeed
 
-	// How to update the cache.
-	leader           region.Peer     // the new leader
-	regions          []region.Region // the current regions of the range
-	invalidateRegion bool            // the cached region is outdated: get it from the scheduler
-	invalidateStore  bool            // the address belongs to another store
-	tryNextPeer      bool            // the next peer may return the leader
+	cause           error // as an error of package region, if it concerns the cache (routing.Cache.Correct)
+	invalidateStore bool  // the address belongs to another store
 
 	// How long to wait before the next attempt.
 	noBackoff   bool // the first attempt after this error needs no delay
 	reason      retryReason
 	backoffHint time.Duration
 }
+
+// errRegionMoved stands for all errors after which only the scheduler knows where the region is.
+var errRegionMoved = &region.NotFoundError{}
 
 // maxBackoffHint limits the delay that a store may suggest.
 const maxBackoffHint = 10 * time.Second
@@ -37,21 +36,17 @@ func classify(e *errorpb.Error) errorAction {
 	switch {
 	case e.GetNotLeader() != nil:
 		leader := regionpb.ToPeer(e.GetNotLeader().GetLeader())
-		if leader == (region.Peer{}) {
-			return errorAction{tryNextPeer: true, reason: noLeader}
-		}
-		return errorAction{leader: leader, noBackoff: true, reason: noLeader}
+		return errorAction{cause: &region.NotLeaderError{Leader: leader}, noBackoff: leader != region.Peer{}, reason: noLeader}
 	case e.GetEpochNotMatch() != nil:
-		action := errorAction{reason: staleRegion}
+		var current []region.Region
 		for _, r := range e.GetEpochNotMatch().GetCurrentRegions() {
-			action.regions = append(action.regions, regionpb.ToRegion(r))
+			current = append(current, regionpb.ToRegion(r))
 		}
-		action.invalidateRegion, action.noBackoff = len(action.regions) == 0, len(action.regions) > 0
-		return action
+		return errorAction{cause: &region.EpochNotMatchError{Current: current}, noBackoff: len(current) > 0, reason: staleRegion}
 	case e.GetRegionNotFound() != nil, e.GetKeyNotInRegion() != nil, e.GetMismatchPeerId() != nil:
-		return errorAction{invalidateRegion: true, reason: staleRegion}
+		return errorAction{cause: errRegionMoved, reason: staleRegion}
 	case e.GetStoreNotMatch() != nil:
-		return errorAction{invalidateRegion: true, invalidateStore: true, reason: staleRegion}
+		return errorAction{cause: errRegionMoved, invalidateStore: true, reason: staleRegion}
 	case e.GetServerIsBusy() != nil:
 		hint := time.Duration(min(e.GetServerIsBusy().GetBackoffMs(),
 			uint64(maxBackoffHint/time.Millisecond))) * time.Millisecond
@@ -65,7 +60,7 @@ func classify(e *errorpb.Error) errorAction {
 		return errorAction{reason: noLeader}
 	}
 	// An unknown kind: get the region from the scheduler.
-	return errorAction{invalidateRegion: true, reason: staleRegion}
+	return errorAction{cause: errRegionMoved, reason: staleRegion}
 }
 
 // errorText returns the text of a region error.

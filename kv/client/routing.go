@@ -52,9 +52,9 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 			return outcome{res: res}
 		}
 	}
-	addr, err := c.storeAddress(ctx, at.peer.StoreID)
+	addr, err := c.storeAddress(ctx, at.Peer.StoreID)
 	if errors.Is(err, scheduler.ErrUnknownStore) {
-		c.updateCache(at, errorAction{invalidateRegion: true})
+		c.updateCache(at, errorAction{cause: errRegionMoved})
 		return outcome{err: err, retry: true, reason: staleRegion}
 	}
 	if err != nil {
@@ -71,13 +71,13 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		return c.sendFailed(ctx, at, addr, req, err)
 	}
 	if isUndetermined(res) { // its region error doesn't mean that the command had no effect
-		return outcome{err: fmt.Errorf("store %d at %s lost the command", at.peer.StoreID, addr), retry: true, undetermined: true,
+		return outcome{err: fmt.Errorf("store %d at %s lost the command", at.Peer.StoreID, addr), retry: true, undetermined: true,
 			reason: noLeader}
 	}
 	if e := res.GetRegionError(); e != nil {
 		action := classify(e)
 		c.updateCache(at, action)
-		err := fmt.Errorf("store %d at %s: %s", at.peer.StoreID, addr, errorText(e))
+		err := fmt.Errorf("store %d at %s: %s", at.Peer.StoreID, addr, errorText(e))
 		if action.tooLarge {
 			return outcome{err: fmt.Errorf("%w: %w", ErrTooLarge, err)}
 		}
@@ -87,14 +87,14 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		return outcome{err: err, retry: true, reason: action.reason, backoffHint: action.backoffHint, noBackoff: action.noBackoff}
 	}
 	c.mu.Lock()
-	c.cache.markReachable(at)
+	c.cache.Correct(at, nil)
 	c.mu.Unlock()
 	return outcome{res: res}
 }
 
 func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 	return &kvrpcpb.Context{
-		RegionId: at.region.ID, RegionEpoch: regionpb.FromEpoch(at.region.Epoch), Peer: regionpb.FromPeer(at.peer),
+		RegionId: at.Region.ID, RegionEpoch: regionpb.FromEpoch(at.Region.Epoch), Peer: regionpb.FromPeer(at.Peer),
 		ClusterId: c.scheduler.ClusterID(),
 	}
 }
@@ -110,7 +110,7 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		return outcome{err: err, undetermined: sent}
 	}
 	s := status.Convert(err)
-	text := fmt.Errorf("%s to store %d at %s: %s", req.name, at.peer.StoreID, addr, s.Message())
+	text := fmt.Errorf("%s to store %d at %s: %s", req.name, at.Peer.StoreID, addr, s.Message())
 	switch s.Code() {
 	case codes.Unimplemented, codes.InvalidArgument, codes.ResourceExhausted, codes.PermissionDenied,
 		codes.Unauthenticated:

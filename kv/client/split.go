@@ -114,17 +114,17 @@ func split[T any](
 			continue
 		}
 		if j.clip != nil {
-			part, rest, more := j.clip(item, at.region.Range)
+			part, rest, more := j.clip(item, at.Region.Range)
 			if more {
 				items = append(items, rest)
 			}
 			item = part
 		}
-		g, size := open[at.region.ID], j.size(item)
-		if g == nil || g.at.region.Epoch != at.region.Epoch || len(g.items) == maxKeys ||
+		g, size := open[at.Region.ID], j.size(item)
+		if g == nil || g.at.Region.Epoch != at.Region.Epoch || len(g.items) == maxKeys ||
 			g.bytes+size > maxGroupBytes {
 			g = &group[T]{at: at}
-			open[at.region.ID] = g
+			open[at.Region.ID] = g
 			groups = append(groups, g)
 		}
 		g.items = append(g.items, item)

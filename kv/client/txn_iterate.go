@@ -106,7 +106,7 @@ func (r snapshotReader) firstRegion(ctx context.Context, opts ScanOptions) (regi
 	if err != nil || !known {
 		return region.Range{}, false
 	}
-	keys, err := userRange(at.region.Range)
+	keys, err := userRange(at.Region.Range)
 	return keys, err == nil
 }
 

@@ -89,7 +89,7 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 	opts := ScanOptions{Start: options.Start, End: options.End, Reverse: options.Reverse}
 	what := "scan from " + quoteKey(options.Start)
 	res, at, err := s.c.call(ctx, what, reads, s.findScan(opts), func(at regionLocation, kv *kvrpcpb.Context) request {
-		keys, _ := userRange(at.region.Range)
+		keys, _ := userRange(at.Region.Range)
 		return kvScan(&kvrpcpb.ScanRequest{
 			Context: kv, StartKey: opts.Start, EndKey: opts.clip(keys), Limit: options.Limit, Version: read.TS,
 			KeyOnly: options.KeyOnly, Reverse: options.Reverse,
@@ -106,7 +106,7 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 		page.Next, page.More = opts.after(page.Pairs[n-1].Key), true
 		return page, nil
 	}
-	keys, err := userRange(at.region.Range)
+	keys, err := userRange(at.Region.Range)
 	page.Next, page.More = opts.nextRegion(keys)
 	return page, err
 }
@@ -124,7 +124,7 @@ func (s txnStores) findScan(opts ScanOptions) locateFunc {
 	return func(ctx context.Context) (regionLocation, bool, error) {
 		at, known, err := find(ctx)
 		if err == nil && known {
-			_, err = userRange(at.region.Range)
+			_, err = userRange(at.Region.Range)
 		}
 		return at, known, err
 	}
@@ -188,7 +188,7 @@ func (s txnStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, co
 			rest = nil
 			size := 0
 			for _, key := range keys {
-				if len(here) < maxGroupKeys && size < maxGroupBytes && at.region.Range.Contains(txnKey(key)) {
+				if len(here) < maxGroupKeys && size < maxGroupBytes && at.Region.Range.Contains(txnKey(key)) {
 					here, size = append(here, key), size+len(key)
 				} else {
 					rest = append(rest, key)

@@ -132,10 +132,7 @@ func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
 	last := h.regions[v.Region.ID]
 	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(v.Pending), down: len(v.Down), sent: last.sent}
-	if v.Joint != nil || v.Role(v.Peer.ID) == replica.Learner {
-		return last, nil // a joint change ends by itself, and until then the region could execute no order
-	}
-	if next == last && time.Since(last.sent) < heartbeatInterval {
+	if !v.Reports() || next == last && time.Since(last.sent) < heartbeatInterval {
 		return last, nil
 	}
 	size, err := h.storage.regionSize(v.Region)

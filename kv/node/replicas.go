@@ -8,10 +8,9 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
@@ -47,47 +46,36 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	}
 }
 
-// removeForgottenPeers asks the scheduler about regions whose peers on this store have long had no leader, until ctx ends. Such
-// peers may have been removed, or their region merged, while the store was offline; then the store destroys them. Not every
-// removed peer notices that it has no leader: it may hibernate, or lead without checking its quorum. So each round also asks
-// about one other region, in rotation.
+// removeForgottenPeers runs the check for stale peers until ctx ends.
 func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 	ticker := time.NewTicker(silentInterval)
 	defer ticker.Stop()
-	var last uint64 // the last region checked by the rotation
+	var check store.StaleCheck
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-		}
-		views := s.Views()
-		next := slices.IndexFunc(views, func(v replica.View) bool { return v.Region.ID > last })
-		last = 0
-		if next >= 0 {
-			last = views[next].Region.ID
-		}
-		for i, v := range views {
-			if !v.Leaderless && i != next {
-				continue
-			}
-			info, known, err := s.membership.scheduler.RegionByID(ctx, v.Region.ID)
-			if err != nil {
-				break // until the scheduler responds again
-			}
-			if known {
-				s.ReportRegion(info.Region)
-				continue
-			}
-			infos, err := s.membership.scheduler.ScanRegions(ctx, v.Region.Range, 0)
-			if err != nil {
-				break
-			}
-			var holders []region.Region
-			for _, info := range infos {
-				holders = append(holders, info.Region)
-			}
-			s.ReportUnknownRegion(v.Region.ID, holders)
+			_ = check.Round(s.Views(), regionLookup{ctx, s.membership.scheduler}, s) // the next round asks again
 		}
 	}
+}
+
+// regionLookup implements store.Scheduler.
+type regionLookup struct {
+	ctx       context.Context
+	scheduler *client.Client
+}
+
+func (l regionLookup) Region(id uint64) (region.Region, bool, error) {
+	info, known, err := l.scheduler.RegionByID(l.ctx, id)
+	return info.Region, known, err
+}
+
+func (l regionLookup) Regions(keys region.Range) (regions []region.Region, err error) {
+	infos, err := l.scheduler.ScanRegions(l.ctx, keys, 0)
+	for _, info := range infos {
+		regions = append(regions, info.Region)
+	}
+	return regions, err
 }

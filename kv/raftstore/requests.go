@@ -81,39 +81,26 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 
 // byLease serves a read without the loop, or returns false, and then the loop serves it. All of this must hold:
 //
-//   - the newest view of the region matches the request ([fits]); if the request names a term, the view has that term;
-//   - this peer leads, does not install a snapshot, and its lease (LeaseUntil) has not ended;
-//   - it takes the engine snapshot after these checks, and afterwards the newest view of the region has the same Installs and
-//     the same epoch. Otherwise it must close the engine snapshot: an installation may have replaced the data meanwhile, or a
-//     split may have given keys to a region that has left this store.
+//   - the newest view of the region serves the request (replica.View.Serves) by the clock of leases, [RaftStore.now];
+//   - it takes the engine snapshot after that check, and afterwards the newest view is unchanged (replica.View.Unchanged).
+//     Otherwise it must close the engine snapshot.
 //
 // The result is a [regionSnapshot] with the region and the term of the view. byLease also returns false if the engine fails to
-// take a snapshot, or if the region has no view, before or after. The clock of leases is [RaftStore.now].
+// take a snapshot, or if the region has no view.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
-	if view == nil || !fits(view, contextOf(rc), s.opts.ClusterID) || !view.Leads() || view.Installing ||
-		rc.GetTerm() != 0 && rc.GetTerm() != view.Term || s.now() >= view.LeaseUntil {
+	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {
 		return nil, false
 	}
 	snap, err := s.opts.Data.Snapshot()
 	if err != nil {
 		return nil, false // the loop returns the error
 	}
-	after := s.views.of(view.Region.ID)
-	if after == nil || after.Installs != view.Installs || after.Region.Epoch != view.Region.Epoch {
+	if !view.Unchanged(s.views.of(view.Region.ID)) {
 		_ = snap.Close()
 		return nil, false
 	}
 	return &regionSnapshot{Snapshot: snap, region: view.Region, term: view.Term}, true
-}
-
-// fits reports whether the context of a request matches a view: cluster, store, peer and epoch. A zero field matches everything.
-// The epoch is zero only if both of its numbers are.
-func fits(v *replica.View, rc store.RequestContext, clusterID uint64) bool {
-	return (rc.ClusterID == 0 || rc.ClusterID == clusterID) &&
-		(rc.StoreID == 0 || rc.StoreID == v.Peer.StoreID) &&
-		(rc.PeerID == 0 || rc.PeerID == v.Peer.ID) &&
-		(rc.Epoch == region.Epoch{} || rc.Epoch == v.Region.Epoch)
 }
 
 // Write replicates a batch. It returns nil when the batch is durable on a quorum and applied here. The caller must not change the

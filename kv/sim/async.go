@@ -85,6 +85,7 @@ func (j *writeJob) step() {
 	p := j.p
 	switch {
 	case p.diskErr != nil || p.backgroundErr != nil:
+	case j.disk == &p.data && p.postpone(j, p.heldFor(holdApply, 0)):
 	case len(j.writes) == 0:
 		p.writeJobs--
 		p.receive(j.end)

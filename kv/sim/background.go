@@ -80,7 +80,7 @@ func (s *stream) delay() time.Duration { return s.c.network.latency(s.chance()) 
 
 // step sends the next chunk.
 func (s *stream) step() {
-	if s.ended || s.from.reachesCrashPoint("Chunk") {
+	if s.ended || s.from.postpone(s, s.to.heldFor(holdStream, s.effect.Header.RegionID)) || s.from.reachesCrashPoint("Chunk") {
 		return
 	}
 	chunk, err := s.source.Next()
@@ -222,7 +222,9 @@ func (p *process) install(e store.Install) {
 	if at := e.Header.Position.Index; r.exists && !r.installing && r.applied >= at {
 		r.fail("snapshot", "installs a snapshot at %d, but has applied %d", at, r.applied)
 	}
+	r.checkInstallsAlone(&e.Header.Region)
 	r.installing, r.dataRange, r.compactable = true, e.Header.Region.Range, 0
+	r.checkViewWithdrawn()
 	p.checkData([]*replicaState{r})
 	j := &installJob{p: p, effect: e}
 	p.later(j.pause(), j)
@@ -231,7 +233,7 @@ func (p *process) install(e store.Install) {
 // step writes the next batch.
 func (j *installJob) step() {
 	p := j.p
-	if p.reachesCrashPoint("InstallStep") {
+	if p.postpone(j, p.heldFor(holdInstall, 0)) || p.reachesCrashPoint("InstallStep") {
 		return
 	}
 	finished, err := j.write()
@@ -287,9 +289,7 @@ func (j *installJob) end() {
 	if at := j.effect.Header.Position.Index; r.applied != at {
 		r.fail("snapshot", "the data is at %d after the installation of a snapshot at %d", r.applied, at)
 	}
-	for _, r := range p.replicas {
-		r.durable.applied = r.applied
-	}
+	p.synced(p.written())
 	p.c.hashEvent(p, "installed", r.id, r.applied)
 	p.receive(store.InstallEnded{RegionID: j.effect.RegionID, File: j.effect.File})
 }
@@ -315,28 +315,63 @@ func (j *discardJob) step() {
 	_ = j.p.snapshotFiles.Remove(j.file)
 }
 
-// syncData makes all earlier writes to the data durable. The store is told later, and must not assume that writes since then are
-// durable.
-func (p *process) syncData(e store.SyncData) {
-	p.c.counts.DataSyncs++
-	p.c.cover("data synced")
-	if err := p.engine.Write(new(engine.Batch), engine.Synced); err != nil {
-		p.backgroundErr = err
-		return
-	}
-	for _, r := range p.replicas {
-		r.durable.applied = r.applied
-	}
-	p.later(p.data.latency(engine.Synced), &syncJob{p, e.Token})
+// syncJob is a sync of the data. It takes effect at its end, and only for what was written before its start.
+type syncJob struct {
+	p       *process
+	token   uint64
+	finish  func() error
+	covered written
 }
 
-type syncJob struct {
-	p     *process
-	token uint64
+func (p *process) syncData(e store.SyncData) {
+	p.c.counts.DataSyncs++
+	p.later(p.data.latency(engine.Synced), &syncJob{p, e.Token, p.engine.StartSync(), p.written()})
 }
 
 func (j *syncJob) step() {
-	if !j.p.reachesCrashPoint("DataSynced") {
-		j.p.receive(store.DataSynced{Token: j.token})
+	p := j.p
+	if p.postpone(j, p.heldFor(holdSync, 0)) || p.reachesCrashPoint("SyncEnd") {
+		return
 	}
+	if err := j.finish(); err != nil {
+		p.backgroundErr = err
+		p.turn()
+		return
+	}
+	p.c.cover("data synced")
+	p.synced(j.covered)
+	if !p.reachesCrashPoint("DataSynced") {
+		p.receive(store.DataSynced{Token: j.token})
+	}
+}
+
+// written is what the data of a store has at one moment.
+type written struct {
+	peers []appliedBy
+	write int // the number of the last write
+}
+
+type appliedBy struct {
+	r           *replicaState
+	peer, index uint64
+}
+
+func (p *process) written() written {
+	w := written{write: p.c.counts.DataWrites}
+	for _, r := range p.replicas {
+		if r.exists {
+			w.peers = append(w.peers, appliedBy{r, r.peer, r.applied})
+		}
+	}
+	return w
+}
+
+// synced records that an earlier state of the data is durable.
+func (p *process) synced(w written) {
+	for _, a := range w.peers {
+		if r := a.r; r.exists && r.peer == a.peer {
+			r.durable.applied = max(r.durable.applied, a.index)
+		}
+	}
+	p.released = slices.DeleteFunc(p.released, func(k released) bool { return k.write <= w.write })
 }

@@ -41,10 +41,14 @@ func (p *process) checkSent(m *replica.Message) {
 		p.c.fail("address", "store %d sends a message of the unknown region %d", p.id, m.RegionID)
 	}
 	r := p.replica(m.RegionID)
+	r.checkNotRemoved(m.From.ID, "sends a message")
 	r.peer = m.From.ID
 	msg, hard := &m.Raft, r.durable.hard
 	if msg.Type == raft.MsgPreVote || msg.Type == raft.MsgPreVoteResp {
 		return
+	}
+	if msg.Type == raft.MsgVoteResp && !msg.Reject {
+		r.model().recordVote(r, msg)
 	}
 	promise := !msg.Reject && hard.Term == msg.Term
 	switch {
@@ -147,7 +151,13 @@ func (r *replicaState) publish(v *replica.View) {
 		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
 	}
 	elected := v.Leads() && !(samePeer && last.Leads() && last.Term == v.Term)
-	r.view = *v
+	changed := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) || v.Reports() != last.Reports()
+	if r.view = *v; v.LeaseUntil > 0 {
+		r.leased = *v
+	}
+	if changed && c.opts.SpareStores > 0 { // the next step of a move waits for it
+		r.report()
+	}
 	if c.opts.LogEvents {
 		c.logf(r.p, "publishes region %d: %s", r.id, describeView(v))
 	}
@@ -163,7 +173,7 @@ func (r *replicaState) publish(v *replica.View) {
 
 // holdsLease reports whether readers may rely on the published view now.
 func (r *replicaState) holdsLease() bool {
-	return r.p.core != nil && r.view.LeaseUntil > r.p.clock() && !r.view.Installing && !r.view.Removed
+	return r.p.core != nil && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.clock())
 }
 
 // checkLease checks that a region has at most one lease.
@@ -257,6 +267,9 @@ func (r *replicaState) checkWaiting() {
 
 // checkLogEngine checks that the log's engine contains the entries of the logs and two records for each region.
 func (p *process) checkLogEngine() {
+	if p.otherLog != nil {
+		return
+	}
 	s, err := p.logEngine.Snapshot()
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)

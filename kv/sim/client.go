@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/client/routing"
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
@@ -32,58 +33,36 @@ func (k callKind) String() string { return callNames[k] }
 type client struct {
 	number int
 	rnd    *rand.Rand
-	routes []*route // never overlap
+	cache  routing.Cache
 
 	followerReads bool
-}
-
-// route is a cached region.
-type route struct {
-	region region.Region
-	leader uint64 // a store, or 0
 }
 
 func newClient(c *Cluster, number int) client {
 	return client{number: number, rnd: rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number))), followerReads: number < c.opts.FollowerReaders}
 }
 
-// cached returns the cached region of a key, or nil.
-func (cl *client) cached(name []byte) *route {
-	if i := slices.IndexFunc(cl.routes, func(r *route) bool { return r.region.Range.Contains(name) }); i >= 0 {
-		return cl.routes[i]
-	}
-	return nil
-}
-
-// route returns the region of a call's first key. If the client doesn't know it, it asks the scheduler, which may not know it
-// either: then route returns nil.
-func (c *Cluster) route(call *call) *route {
+// route returns the region of a call's first key (locate).
+func (c *Cluster) route(call *call) (routing.Location, bool) {
 	return c.locate(call.client, c.keyspace.name(call.keys[0]))
 }
 
-// locate is like route, but takes the name of a key.
-func (c *Cluster) locate(cl *client, name []byte) *route {
-	if cl.cached(name) == nil {
-		if known, ok := c.scheduler.RegionByKey(name); ok {
-			cl.cache(known.Region, known.Leader.StoreID)
-		}
+// locate returns the region of a key's name. If the client has none, or an outdated one, it asks the scheduler, which may know none either.
+func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
+	if at, ok := cl.cache.Find(name); ok && !at.Outdated {
+		return at, true
 	}
-	return cl.cached(name)
+	if known, ok := c.scheduler.RegionByKey(name); ok {
+		cl.cache.Insert(known.Region, known.Leader)
+	}
+	return cl.cache.Find(name)
 }
 
-// cache adds r in place of the cached regions that it overlaps, unless one of them is newer.
-func (cl *client) cache(r region.Region, leader uint64) {
-	overlaps := func(o *route) bool { return o.region.Range.Overlaps(r.Range) }
-	isNewer := func(o *route) bool {
-		return overlaps(o) && (o.region.Epoch.Version > r.Epoch.Version || o.region.ID == r.ID && r.Epoch.OlderThan(o.region.Epoch))
-	}
-	if !slices.ContainsFunc(cl.routes, isNewer) {
-		cl.routes = append(slices.DeleteFunc(cl.routes, overlaps), &route{r, leader})
-	}
-}
-
-func (cl *client) forget(r *route) {
-	cl.routes = slices.DeleteFunc(cl.routes, func(o *route) bool { return o == r })
+// via returns a location with its peer on a store. Clients now and then try another store than the leader's, to test its answer.
+func via(at routing.Location, storeID uint64) routing.Location {
+	at.Peer, _ = at.Region.PeerOn(storeID)
+	at.Peer.StoreID = storeID
+	return at
 }
 
 // call reads or writes some keys of one region atomically. It is repeated until it has a result or reaches its deadline.
@@ -106,7 +85,7 @@ type attempt struct {
 	call        *call // nil for requests of operators
 	id          uint64
 	region      uint64
-	route       *route // with this region; nil for requests of operators
+	route       routing.Location // with this region; zero for requests of operators
 	value       uint32
 	process     *process
 	incarnation int
@@ -157,15 +136,15 @@ func (c *Cluster) nextCall(cl *client) {
 	d := Decision{Verb: VerbCall, Client: cl.number, Value: c.lastCall + 1}
 	d.For = tick * time.Duration(5+cl.rnd.IntN(40))
 	d.Keys = c.chooseKeys(cl)
-	known := cl.cached(c.keyspace.name(d.Keys[0]))
+	known, cached := cl.cache.Find(c.keyspace.name(d.Keys[0]))
 	switch n := cl.rnd.IntN(40); {
 	case n < 18:
 		d.What = "put"
 	case n < 20:
 		d.What = "delete"
 	case n < 21:
-		if known != nil {
-			keys := slices.DeleteFunc(c.keyspace.in(known.region.Range), func(key int) bool {
+		if cached {
+			keys := slices.DeleteFunc(c.keyspace.in(known.Region.Range), func(key int) bool {
 				return key == pairKey || c.keyspace.places(key)[0].cf != engine.Raw
 			})
 			if len(keys) > 0 {
@@ -179,9 +158,7 @@ func (c *Cluster) nextCall(cl *client) {
 	default:
 		d.What = "get"
 	}
-	if known != nil {
-		d.Store = known.leader
-	}
+	d.Store = known.Peer.StoreID
 	if d.Store == 0 || cl.rnd.IntN(8) == 0 || cl.followerReads && d.What == "get" {
 		d.Store = 1 + cl.rnd.Uint64N(uint64(len(c.processes)))
 	}
@@ -197,7 +174,7 @@ func (c *Cluster) chooseKeys(cl *client) []int {
 		return []int{pairKey}
 	case 2:
 		second := 1 + cl.rnd.IntN(n)
-		if first := cl.cached(c.keyspace.name(key)); second != key && first != nil && first == cl.cached(c.keyspace.name(second)) {
+		if first, ok := cl.cache.Find(c.keyspace.name(key)); ok && second != key && first.Region.Range.Contains(c.keyspace.name(second)) {
 			return []int{key, second}
 		}
 	}
@@ -217,13 +194,13 @@ func (c *Cluster) startCall(d *Decision) *call {
 
 func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	call.tries++
-	known := c.route(call)
-	if known == nil {
+	known, ok := c.route(call)
+	if !ok {
 		c.retryLater(call)
 		return
 	}
 	for _, key := range call.keys {
-		if !known.region.Range.Contains(c.keyspace.name(key)) {
+		if !known.Region.Range.Contains(c.keyspace.name(key)) {
 			c.cover("call ended by a split")
 			call.err = errSplit
 			c.endCall(call)
@@ -232,7 +209,8 @@ func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	}
 	c.requests++
 	c.values++
-	a := &attempt{call: call, id: c.requests, region: known.region.ID, route: known, value: c.values, process: c.process(storeID)}
+	a := &attempt{call: call, id: c.requests, region: known.Region.ID, route: via(known, storeID), value: c.values,
+		process: c.process(storeID)}
 	call.attempt = a
 	if c.opts.LogEvents {
 		c.logf(nil, "client %d calls store %d: %s", call.client.number, storeID, c.describeCall(a))
@@ -267,16 +245,14 @@ func (c *Cluster) receiveReply(a *attempt) {
 	var undetermined *region.UndeterminedError
 	switch write := call.kind != callGet; {
 	case r.err == nil && !r.lost:
-		if !a.anyReplica() {
-			a.route.leader = a.process.id
-		}
+		call.client.updateRoute(a, r)
 		c.succeed(a)
 		return
 	case write && (r.lost || errors.As(r.err, &undetermined)):
 		c.completeCall(call, never)
 		return
 	}
-	call.client.updateRoute(a)
+	call.client.updateRoute(a, r)
 	call.attempt = nil
 	c.retryLater(call)
 }
@@ -294,32 +270,23 @@ func (c *Cluster) retry(call *call) {
 	if call.done {
 		return
 	}
-	to := uint64(0)
-	if known := c.route(call); known != nil {
-		to = known.leader
-	}
+	known, _ := c.route(call)
+	to := known.Peer.StoreID
 	if chance := c.draw(drawStore, call.id, uint64(call.tries)); to == 0 || chance%6 == 0 {
 		to = 1 + chance/6%uint64(len(c.processes))
 	}
 	c.sendRequest(call, to)
 }
 
-// updateRoute corrects the cached region after an error.
-func (cl *client) updateRoute(a *attempt) {
-	var notLeader *region.NotLeaderError
-	var notFound *region.NotFoundError
-	var epoch *region.EpochNotMatchError
+// updateRoute corrects the cache from a reply.
+func (cl *client) updateRoute(a *attempt, r *reply) {
 	switch {
-	case errors.As(a.reply.err, &notLeader):
-		a.route.leader = notLeader.Leader.StoreID
-	case errors.As(a.reply.err, &epoch) && len(epoch.Current) > 0:
-		for _, r := range epoch.Current {
-			cl.cache(r, a.process.id)
-		}
-	case errors.As(a.reply.err, &notFound), errors.As(a.reply.err, &epoch):
-		cl.forget(a.route)
-	case a.route.leader == a.process.id:
-		a.route.leader = 0
+	case r.lost || r.err == errRefused:
+		cl.cache.MarkUnreachable(a.route)
+	case r.err == nil && !a.anyReplica():
+		cl.cache.SetLeader(a.route.Region, a.route.Peer) // it may be another peer than the cached one
+	default:
+		cl.cache.Correct(a.route, r.err)
 	}
 }
 

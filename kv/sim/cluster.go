@@ -44,6 +44,7 @@ type Cluster struct {
 	livenessPhase bool   // the faults are over
 	finishing     bool   // clients start no more calls
 	atLiveness    Counts // when the liveness phase began
+	holds         []hold
 	nemesisState
 
 	// These let tests inject bugs; may be nil.
@@ -147,6 +148,9 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		keyspace: newKeyspace(opts.Keys)}
 	c.recording, c.faults = opts.Record, !opts.NoFaults
 	c.model, c.scheduler = newModel(c, c.initialRegions()), newScheduler(c)
+	if opts.Bias == BiasOneStore {
+		c.drawSwarm()
+	}
 	c.limits = c.drawLimits().WithDefaults()
 	c.network = newNetwork(c, opts.Stores+opts.SpareStores)
 	for id := range uint64(opts.Stores + opts.SpareStores) {
@@ -163,6 +167,7 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		c.at(tick, event{kind: evTransactor, transactor: c.newTransactor((*transactor).runCollector)})
 	}
 	c.at(reportTicks*tick, event{kind: evReports})
+	c.at(staleTicks*tick, event{kind: evStaleChecks})
 	return c
 }
 
@@ -223,6 +228,7 @@ func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
+		c.at(tick+tick/3, event{kind: evPatrol}) // between the other periodic events, so that a replay has the same order
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})
 	for !c.livenessPhase {
@@ -278,6 +284,10 @@ func (c *Cluster) handleEvent(e *event) {
 		c.report()
 	case evReport:
 		c.receiveReport(e.report)
+	case evStaleChecks:
+		c.checkStalePeers()
+	case evPatrol:
+		c.patrol()
 	case evNemesis:
 		c.nemesis()
 	case evLiveness:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tinykv/kv/client/percolator"
+	"tinykv/kv/client/routing"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
@@ -81,20 +82,20 @@ func (t *transactor) send(keys [][]byte, build func(keys [][]byte, r region.Regi
 func (t *transactor) sendRound(keys [][]byte, build func([][]byte, region.Region) *txnCommand) (sent []*txnCommand, rest [][]byte) {
 	r := &round{by: t}
 	for len(keys) > 0 {
-		known := t.c.locate(&t.client, txnName(keys[0]))
-		if known == nil {
+		known, ok := t.c.locate(&t.client, txnName(keys[0]))
+		if !ok {
 			rest, keys = append(rest, keys[0]), keys[1:]
 			continue
 		}
 		var here, others [][]byte
 		for _, key := range keys {
-			if known.region.Range.Contains(txnName(key)) {
+			if known.Region.Range.Contains(txnName(key)) {
 				here = append(here, key)
 			} else {
 				others = append(others, key)
 			}
 		}
-		cmd := build(here, known.region)
+		cmd := build(here, known.Region)
 		cmd.keys, cmd.round = here, r
 		sent, keys = append(sent, cmd), others
 		r.open++
@@ -103,15 +104,15 @@ func (t *transactor) sendRound(keys [][]byte, build func([][]byte, region.Region
 	return sent, rest
 }
 
-func (t *transactor) sendCommand(cmd *txnCommand, known *route) {
+func (t *transactor) sendCommand(cmd *txnCommand, known routing.Location) {
 	c := t.c
 	c.requests++
-	to := known.leader
+	to := known.Peer.StoreID
 	if to == 0 || c.meter == nil && t.rnd.IntN(16) == 0 {
 		to = 1 + t.rnd.Uint64N(uint64(len(c.processes)))
 	}
 	call := &call{id: c.requests, client: &t.client, kind: callCommand, command: cmd, start: c.now}
-	call.attempt = &attempt{call: call, id: c.requests, region: known.region.ID, route: known, process: c.process(to)}
+	call.attempt = &attempt{call: call, id: c.requests, region: known.Region.ID, route: via(known, to), process: c.process(to)}
 	c.openCalls = append(c.openCalls, call)
 	if c.opts.LogEvents {
 		c.logf(nil, "client %d calls store %d: %s", t.number, to, c.describeCall(call.attempt))
@@ -137,14 +138,7 @@ func (t *transactor) awaitRound(r *round) bool {
 func (c *Cluster) endCommand(call *call, answer reply) {
 	cmd := call.command
 	call.done, cmd.answer = true, answer
-	switch a := call.attempt; {
-	case answer.err != nil:
-		call.client.updateRoute(a)
-	case answer.lost:
-		a.route.leader = 0
-	default:
-		a.route.leader = a.process.id
-	}
+	call.client.updateRoute(call.attempt, &answer)
 	c.hashEvent(nil, "command ends", call.id)
 	c.openCalls = slices.DeleteFunc(c.openCalls, isCall(call))
 	cmd.round.open--
@@ -196,7 +190,7 @@ func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 
 // prewrite runs a prewrite with the timestamps of the store that has received it.
 func (a *attempt) prewrite(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
-	l := txn.Leadership{RegionID: a.region, Term: a.term, Version: a.route.region.Epoch.Version}
+	l := txn.Leadership{RegionID: a.region, Term: a.term, Version: a.route.Region.Epoch.Version}
 	allocate := func() (uint64, error) { return a.process.c.scheduler.timestamp(), nil }
 	return a.process.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
 		return txn.Prewrite(snap, req)

@@ -38,11 +38,12 @@ const (
 	VerbSplit                          // ask Store to split Region at Keys; the new ids start at Value
 	VerbMerge                          // ask Store to merge Region into region Value
 	VerbForge                          // deliver the last message to Store again, with a wrong What
+	VerbHold                           // hold What on Store For a time: for example "syncs", or the "messages" of Region
 	VerbLiveness                       // end all faults; the stores in Keys stay down until progress was made
 )
 
 var verbNames = [...]string{"", "start", "crash", "stop", "pause", "stall", "jump", "drift", "call", "cut", "delay", "heal",
-	"network", "disk", "flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "liveness"}
+	"network", "disk", "flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "hold", "liveness"}
 
 // Decision is one decision at a virtual time.
 type Decision struct {
@@ -73,6 +74,8 @@ func (c *Cluster) do(d Decision) bool {
 	case VerbCut, VerbDelay, VerbHeal, VerbNetwork:
 		c.network.change(&d)
 		c.hashEvent(nil, verbNames[d.Verb], d.Store, d.To)
+	case VerbHold:
+		c.startHold(&d)
 	case VerbCall:
 		c.startCall(&d)
 	case VerbLiveness:
@@ -106,7 +109,7 @@ func (c *Cluster) applicable(d *Decision) bool {
 		return false
 	case d.Verb == VerbStart:
 		return p.core == nil && !p.lost
-	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip:
+	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip, d.Verb == VerbHold:
 		return true
 	}
 	return p.core != nil

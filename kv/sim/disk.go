@@ -27,7 +27,20 @@ type disk struct {
 func newDisk(c *Cluster, storeID uint64, name string) disk {
 	place := storeID*2 + uint64(len(name))%2
 	seed := c.draw(drawDisk, place)
-	return disk{c: c, place: place, mem: mem.NewDisk(rand.New(rand.NewPCG(seed, place)), mem.Options{})}
+	var source rand.Source = rand.NewPCG(seed, place)
+	if name == "data" && c.opts.Bias == BiasOneStore {
+		source = oftenLowest{source} // a crash usually loses all unsynced data, as with an engine that has no log of its own
+	}
+	return disk{c: c, place: place, mem: mem.NewDisk(rand.New(source), mem.Options{})}
+}
+
+// open opens an engine, and syncs it: what survived a crash may still be lost in the next one, but the store treats it as durable.
+func (d *disk) open() (*mem.Engine, error) {
+	e, err := mem.Open(d.mem)
+	if err != nil {
+		return nil, err
+	}
+	return e, e.Write(new(engine.Batch), engine.Synced)
 }
 
 // setState makes the disk "healthy", "slow" or "full", or makes its next sync fail ("failing").
@@ -69,7 +82,7 @@ func (d *disk) latency(how engine.Durability) time.Duration {
 
 // countingEngine counts the open snapshots of a data engine. Each keeps old data alive.
 type countingEngine struct {
-	engine.Engine
+	*mem.Engine
 	open int
 }
 

@@ -31,8 +31,8 @@
 //	applied-once          no write is applied twice
 //	apply-order           entries are applied in order and without gaps
 //	state-machine-safety  no two stores apply different entries at the same index (Raft §5.4.3)
-//	election-safety       a region has at most one leader in a term (§5.2)
-//	election-quorum       a leader has the votes of a majority of its region's voters; removed peers don't count
+//	election-safety       a region has at most one leader in a term, and a peer one vote (§5.2)
+//	election-quorum       a leader has the votes of a majority of its region's voters
 //	epoch                 epochs never decrease; a change of the peers increases ConfVer; peer ids are never reused
 //	joint                 a change of several voters goes through a joint configuration, which needs both majorities (§6)
 //	checksum              a consistency check gives the same checksum on all replicas
@@ -48,7 +48,7 @@
 //	linearizable          the calls on each key are linearizable (porcupine)
 //	history-undecided     the checker has reached its time limit: make the run shorter
 //	persist-before-send   votes, acknowledgements and terms are durable before they are sent
-//	durable-quorum        an applied entry is durable on a majority of its region's voters; removed peers don't count
+//	durable-quorum        an applied entry was durable on a majority of its region's voters
 //	durable               a restart finds what was durable: term, vote, log, data
 //	log-kept              the log contains every entry that the data store may lose
 //	monotone              terms and applied positions never decrease
@@ -56,6 +56,9 @@
 //	one-lease             a region has at most one valid lease
 //	fail-stop             after a disk has failed, nothing is written, sent or acknowledged
 //	data-removed          a destroyed peer leaves no data, and doesn't come back
+//	removed-peer          a peer whose log was removed never has a live record or sends a message, also after a restart
+//	install-alone         no installation runs while another peer of the store has keys of its range, or would have them after a crash
+//	view-withdrawn        a store deletes or replaces keys only when no reader can rely on a lease for them
 //	snapshot              valid snapshots are accepted and installed, invalid ones are refused
 //	snapshots-closed      no engine snapshot stays open
 //	disk                  a read returns what was written
@@ -68,14 +71,29 @@
 //	liveness              after the faults a quorum makes progress within a time limit
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave no log
 //
+// A peer counts towards a quorum only if the configuration names it. It still counts after it was destroyed, with what it had made
+// durable, because a slow leader may act on that much later. This is safe only together with removed-peer.
+//
+// # Faults
+//
+// Most biases spread their faults over all stores. BiasOneStore aims them at one store: it holds the messages of single regions, holds
+// syncs, installations, streams and more, crashes the store, and moves peers off it and back, while regions split and merge. Each seed
+// chooses which of these faults occur, and how small the limits are (swarm.go). make bugs shows that this finds the bugs we had.
+//
+// # What is the product's code
+//
+// The simulator has no copy of a decision. Besides the store it calls the checks of a lease read (replica.View), the check for stale peers
+// (store.StaleCheck), the client's cache of regions (package routing), the scheduler's view and its balancer, which orders every step
+// of a move. This package's tests give half of the seeds the segmented log (Options.OtherLog).
+//
 // # How realistic it is
 //
 // Time: a turn of a store's loop takes no time, a sync takes some, and events wait in the inbox meanwhile. The loop may be
 // preempted between two effects. Then messages that were sent arrive before the store continues, and readers use the views that
 // were published. Clocks drift within the limits of leases, and jump if there are no leases. Processes may pause.
 //
-// Disks: a crash loses any suffix of the writes that were not synced, and may tear the last one. A sync of the data covers what was
-// written when it started; the store learns of it later.
+// Disks: a crash loses any suffix of the writes that were not synced, and may tear the last one. A sync of the data takes effect at
+// its end, and only for what was written before its start. A crash during the sync may lose all of that.
 //
 // Clients: a write that reaches its deadline has an unknown outcome. Values are unique, so every read identifies its write.
 // Transactional clients run the real client code, package percolator, and die now and then. One of them collects garbage

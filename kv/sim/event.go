@@ -10,27 +10,29 @@ import (
 type eventKind uint8
 
 const (
-	evTurn       eventKind = iota + 1 // a store's loop runs, because its next tick is due
-	evEffect                          // the time that an effect takes has passed
-	evDeliver                         // a message arrives at a store
-	evJob                             // a background job continues
-	evRequest                         // a client's request arrives at a store
-	evLeaseRead                       // a reader that relies on a lease takes its engine snapshot
-	evSwapWrite                       // a swap writes, some time after its read
-	evReply                           // a reply arrives at a client
-	evDeadline                        // a call has reached its deadline
-	evRetry                           // a client repeats a request
-	evNextCall                        // a client starts its next call
-	evCancel                          // a store learns that a request was cancelled
-	evResume                          // a paused process continues
-	evRestart                         // a crashed process starts again
-	evTransactor                      // a client that runs transactions continues
-	evReports                         // leaders report to the scheduler
-	evReport                          // a report arrives at the scheduler
-	evNemesis                         // the nemesis acts
-	evLiveness                        // the faults end
-	evDecision                        // the next decision of a replayed trace
-	evReplayed                        // a trace was replayed to its end
+	evTurn        eventKind = iota + 1 // a store's loop runs, because its next tick is due
+	evEffect                           // the time that an effect takes has passed
+	evDeliver                          // a message arrives at a store
+	evJob                              // a background job continues
+	evRequest                          // a client's request arrives at a store
+	evLeaseRead                        // a reader that relies on a lease takes its engine snapshot
+	evSwapWrite                        // a swap writes, some time after its read
+	evReply                            // a reply arrives at a client
+	evDeadline                         // a call has reached its deadline
+	evRetry                            // a client repeats a request
+	evNextCall                         // a client starts its next call
+	evCancel                           // a store learns that a request was cancelled
+	evResume                           // a paused process continues
+	evRestart                          // a crashed process starts again
+	evTransactor                       // a client that runs transactions continues
+	evReports                          // leaders report to the scheduler
+	evReport                           // a report arrives at the scheduler
+	evStaleChecks                      // stores ask the scheduler about their peers
+	evPatrol                           // the balancer looks at the regions
+	evNemesis                          // the nemesis acts
+	evLiveness                         // the faults end
+	evDecision                         // the next decision of a replayed trace
+	evReplayed                         // a trace was replayed to its end
 )
 
 // event happens to a process, a call or a client. An event of an earlier incarnation of a process is ignored.

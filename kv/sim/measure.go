@@ -139,7 +139,8 @@ func (m *meter) call(t *transactor, i int) {
 	if len(m.Faults) > 0 {
 		d.For = 2*tick + 4*(m.RoundTrip+m.Sync)
 	}
-	d.Store = max(1, c.locate(&c.clients[i], c.keyspace.name(d.Keys[0])).leader)
+	known, _ := c.locate(&c.clients[i], c.keyspace.name(d.Keys[0]))
+	d.Store = max(1, known.Peer.StoreID)
 	if m.FollowerReads && m.Operation == OpGet {
 		c.clients[i].followerReads, d.Store = true, (d.Store+uint64(i%2))%3+1
 	}

@@ -33,9 +33,10 @@ type regionModel struct {
 	*model
 	id      uint64
 	entries []modelEntry
-	acked   uint64            // the greatest index that was acknowledged to a client
-	leaders map[uint64]uint64 // the store that leads, by term
-	merged  position          // the entry that has merged it into another region
+	acked   uint64               // the greatest index that was acknowledged to a client
+	leaders map[uint64]uint64    // the store that leads, by term
+	votes   map[[2]uint64]uint64 // the candidate, by voter and term
+	merged  position             // the entry that has merged it into another region
 }
 
 // modelEntry is an applied entry and the state after it. The first one stands for the beginning of the region.
@@ -92,7 +93,7 @@ func newModel(c *Cluster, initial []region.Region) *model {
 // create adds a region with the data that the model has in its range.
 func (m *model) create(state *regionState) *regionModel {
 	first := replica.InitialPosition
-	g := &regionModel{model: m, id: state.region.ID, acked: first.Index, leaders: map[uint64]uint64{}}
+	g := &regionModel{model: m, id: state.region.ID, acked: first.Index, leaders: map[uint64]uint64{}, votes: map[[2]uint64]uint64{}}
 	g.entries = []modelEntry{{term: first.Term, checksum: m.data.in(state.region.Range).checksum(), state: state,
 		safePoint: m.safePointIn(state.region.Range)}}
 	if m.regions[g.id] != nil {
@@ -120,6 +121,15 @@ func (g *regionModel) recordLeader(r *replicaState, term uint64) {
 	if r.view.Joint != nil {
 		g.c.cover("elected in a joint configuration")
 	}
+}
+
+// recordVote checks that a peer votes for one candidate in a term, whatever happens to its store.
+func (g *regionModel) recordVote(r *replicaState, vote *raft.Message) {
+	key := [2]uint64{vote.From, vote.Term}
+	if other, ok := g.votes[key]; ok && other != vote.To {
+		r.fail("election-safety", "peer %d votes for peers %d and %d in term %d", vote.From, other, vote.To, vote.Term)
+	}
+	g.votes[key] = vote.To
 }
 
 // at returns the entry at index, or nil if no store has applied it.

@@ -1,80 +1,86 @@
-// Moves of peers, and what the model expects of their joint configurations. kv/raftstore/replica/joint.go has the steps.
+// Moves of peers: the real balancer decides about their steps. And what the model expects of joint configurations.
 
 package sim
 
 import (
 	"slices"
 
-	"tinykv/kv/raftstore/replica"
-	"tinykv/kv/region"
 	"tinykv/raft"
+	"tinykv/scheduler/balance"
 )
 
-// move replaces a region's peer by one on another store: add a learner, let it replace the old voter, remove the old peer.
-type move struct {
-	region   uint64
-	from, to region.Peer
-	confVer  uint64 // of the region before the first step
+// orderMove asks the balancer to move a peer of a region to another store, as an administrator does. The balancer may refuse.
+func (c *Cluster) orderMove(regionID uint64) {
+	s := &c.scheduler
+	known, ok := s.RegionByID(regionID)
+	free := slices.DeleteFunc(slices.Clone(c.processes), func(p *process) bool { _, has := known.Region.PeerOn(p.id); return has })
+	if ok && len(free) > 0 {
+		_, _ = s.balancer.MoveReplica(s.Cluster, regionID, choose(c, known.Region.Peers...).StoreID, choose(c, free...).id, s.balancerMillis())
+		c.sendOrder(regionID)
+	}
 }
 
-// continueMove makes the next step of the current move, or starts one.
-func (c *Cluster) continueMove(regionID uint64) {
-	if c.move == nil || c.model.regions[c.move.region].isMerged() {
-		c.startMove(regionID)
-	}
-	m := c.move
-	if m == nil {
+// patrol lets the balancer start operators, and repeat the orders that had no result.
+func (c *Cluster) patrol() {
+	s := &c.scheduler
+	if !c.faults || c.opts.SpareStores == 0 {
 		return
 	}
-	leader := c.leader(m.region)
-	if leader == nil {
-		return
-	}
-	v := &leader.view
-	switch there, taken := v.Region.PeerOn(m.to.StoreID); {
-	case taken && there != m.to, !taken && v.Region.Epoch.ConfVer != m.confVer, !slices.Contains(v.Region.Peers, m.from):
-		c.move = nil // done, or another change came first
-		if there == m.to {
-			c.cover("peer moved")
+	if s.patrols {
+		for _, o := range s.balancer.Patrol(s.Cluster, s.balancerMillis()) {
+			c.cover("operator of a patrol")
+			c.sendOrder(o.RegionID)
 		}
-	case !taken:
-		c.changePeer(leader, "learner", m.to)
-	case v.Role(m.to.ID) == replica.Learner && v.Role(m.from.ID) == replica.Voter:
-		c.replaceVoter(leader, m)
-	case leader.p.id == m.from.StoreID:
-		c.do(Decision{Verb: VerbTransferLeader, Region: m.region, Store: leader.p.id, To: m.to.StoreID})
-	default:
-		c.changePeer(leader, "remove", m.from)
+	}
+	for _, id := range s.balancer.Overdue(s.balancerMillis()) {
+		c.sendOrder(id)
+	}
+	c.at(c.now+3*tick, event{kind: evPatrol})
+}
+
+// sendOrder turns the next step of a region's operator into a decision. So a replay needs no balancer, and a trace shows each step.
+func (c *Cluster) sendOrder(regionID uint64) {
+	s := &c.scheduler
+	if !c.faults || c.replaying {
+		return
+	}
+	step, ok := s.balancer.Order(s.Cluster, regionID, s.balancerMillis())
+	if !ok {
+		return
+	}
+	known, _ := s.RegionByID(regionID)
+	o, _ := s.balancer.Operator(regionID)
+	leader := c.process(known.Leader.StoreID).replica(regionID)
+	if leader.view.Region.Epoch != known.Region.Epoch {
+		return // an order is for one epoch
+	}
+	peer, _ := known.Region.PeerOn(step.Store)
+	switch voter, joint := o.Replaced(&known); {
+	case joint:
+		c.replaceVoter(leader, voter.StoreID, step.Store)
+	case step.Kind == balance.AddLearner:
+		c.changePeer(leader, "learner", c.newPeer(step.Store))
+	case step.Kind == balance.Promote:
+		c.changePeer(leader, "add", peer)
+	case step.Kind == balance.Remove:
+		c.cover("peer moved")
+		c.changePeer(leader, "remove", peer)
+	case step.Kind == balance.TransferLeader:
+		c.do(Decision{Verb: VerbTransferLeader, Region: regionID, Store: leader.p.id, To: step.Store})
+	case step.Kind == balance.Merge:
+		c.do(Decision{Verb: VerbMerge, Region: regionID, Store: leader.p.id, Value: o.Target.ID})
 	}
 }
 
 // replaceVoter requests the joint change of a move. A joint configuration is short, so a crash is often aimed at it.
-func (c *Cluster) replaceVoter(leader *replicaState, m *move) {
+func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:
 		c.crashAt(leader.p, c.either("WriteLog", "WriteData", "Send"))
 	case 1:
 		c.crashDuringChange()
 	}
-	c.do(Decision{Verb: VerbReplaceVoter, Region: m.region, Store: leader.p.id, Value: m.from.StoreID, To: m.to.StoreID})
-}
-
-// startMove chooses a peer of a region and a store without one.
-func (c *Cluster) startMove(regionID uint64) {
-	leader := c.leader(regionID)
-	if leader == nil {
-		return
-	}
-	var free []uint64
-	for _, p := range c.processes {
-		if _, taken := leader.view.Region.PeerOn(p.id); !taken {
-			free = append(free, p.id)
-		}
-	}
-	if len(free) > 0 {
-		peers := leader.view.Region.Peers
-		c.move = &move{regionID, peers[c.rnd.IntN(len(peers))], c.newPeer(free[c.rnd.IntN(len(free))]), leader.view.Region.Epoch.ConfVer}
-	}
+	c.do(Decision{Verb: VerbReplaceVoter, Region: leader.id, Store: leader.p.id, Value: from, To: to})
 }
 
 // isJoint reports whether decisions need two majorities.

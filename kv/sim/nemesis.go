@@ -13,7 +13,7 @@ import (
 // nemesisState is what the nemesis remembers between its actions.
 type nemesisState struct {
 	delayed *process // receives messages late, and will be isolated next
-	move    *move
+	swarm   swarm
 }
 
 // drawLimits chooses the limits of all stores. They are usually small, so compactions and snapshots are frequent.
@@ -64,6 +64,11 @@ func (c *Cluster) nemesis() {
 		return
 	}
 	bias := c.opts.Bias
+	if bias == BiasOneStore {
+		c.aimedFault()
+		c.at(c.now+c.randomTime(c.swarm.pause), event{kind: evNemesis})
+		return
+	}
 	if bias == BiasAll {
 		bias = mixedBiases[c.rnd.IntN(len(mixedBiases))]
 		c.operate()
@@ -110,16 +115,16 @@ func (c *Cluster) nemesis() {
 // mixedBiases are the biases that BiasAll chooses from.
 var mixedBiases = []Bias{BiasNone, BiasLeaderFaults, BiasSnapshots, BiasSlowDisks, BiasClocks, BiasRegions, BiasRegions, BiasRegions}
 
-// operate does what a busy scheduler does between two faults: a step of a move, a split or merge, and a consistency check.
+// operate does what a busy scheduler does between two faults: a move, a split or merge, and a consistency check.
 func (c *Cluster) operate() {
-	c.continueMove(c.randomRegion())
+	c.orderMove(c.randomRegion())
 	c.changeRegions(c.randomRegion())
 	if leader := c.leader(c.randomRegion()); leader != nil {
 		c.do(Decision{Verb: VerbCheck, Region: leader.id, Store: leader.p.id})
 	}
 }
 
-func (c *Cluster) either(choices ...string) string { return choices[c.rnd.IntN(len(choices))] }
+func (c *Cluster) either(choices ...string) string { return choose(c, choices...) }
 
 func (c *Cluster) eitherDisk() string { return c.either("log", "data") }
 
@@ -168,7 +173,7 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 			What: c.either("region", "store", "peer", "term", "index", "addressee")})
 		c.forgeSnapshotFor(p)
 	case 22:
-		c.crashAt(p, c.either("Install", "Chunk", "InstallStep", "SyncData", "Discard", "Stream"))
+		c.crashAt(p, c.either("Install", "Chunk", "InstallStep", "SyncEnd", "Discard", "Stream"))
 	case 23, 24:
 		c.changeMembers(p, regionID)
 	case 25, 26:
@@ -379,9 +384,11 @@ func (c *Cluster) transferAndIsolate(leader *replicaState) {
 	}
 }
 
-func (c *Cluster) transferLeader(regionID uint64) {
+func (c *Cluster) transferLeader(regionID uint64) { c.transferTo(regionID, c.randomStore()) }
+
+func (c *Cluster) transferTo(regionID uint64, to *process) {
 	if leader := c.leader(regionID); leader != nil {
-		c.do(Decision{Verb: VerbTransferLeader, Region: regionID, Store: leader.p.id, To: c.randomStore().id})
+		c.do(Decision{Verb: VerbTransferLeader, Region: regionID, Store: leader.p.id, To: to.id})
 	}
 }
 
@@ -392,7 +399,7 @@ func (c *Cluster) changeMembers(p *process, regionID uint64) {
 		return
 	}
 	if c.rnd.IntN(2) == 0 {
-		c.continueMove(regionID)
+		c.orderMove(regionID)
 		return
 	}
 	leader := c.leader(regionID)

@@ -82,10 +82,11 @@ func (w *network) transmit(p *process, m *replica.Message) {
 		}
 		return
 	}
-	c.at(c.now+l.delay+w.latency(chance), event{kind: evDeliver, process: target, message: m})
+	delay := l.delay + target.heldFor(holdMessages, m.RegionID)
+	c.at(c.now+delay+w.latency(chance), event{kind: evDeliver, process: target, message: m})
 	if chance /= 1000; int(chance%1000) < w.duplicatePerMille {
 		c.cover("message duplicated")
-		c.at(c.now+l.delay+w.latency(chance*7+3), event{kind: evDeliver, process: target, message: m})
+		c.at(c.now+delay+w.latency(chance*7+3), event{kind: evDeliver, process: target, message: m})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"time"
 
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
@@ -30,12 +31,21 @@ type Options struct {
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
+	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds use it; nil: none does.
+	OtherLog func() LogDisk
+
 	NoFaults  bool // messages are delayed, but nothing fails
 	Bias      Bias // a kind of fault that occurs more often
 	LogEvents bool // fill Result.EventLog
 	Record    bool // fill Result.Decisions
 
 	LivenessTicks int64 // limit of the phase after the faults; default 300
+}
+
+// LogDisk is the disk of a raft log. It may be slow, but never fails.
+type LogDisk interface {
+	Open() (raftlog.Log, error)
+	Crash() // ends the open log, and loses what was not synced
 }
 
 // Bias is a kind of fault that occurs more often than others.
@@ -59,6 +69,9 @@ const (
 	// BiasAll alternates between the other biases, while peers move all the time and replicas compare checksums. It leaves out flipped
 	// bits, because a region whose members change may not survive the loss of a store.
 	BiasAll
+	// BiasOneStore aims all faults at one store, while regions split and merge. Each seed chooses its faults, and the fields of Raft and
+	// Limits that are zero (swarm.go). It needs MaxRegions and SpareStores.
+	BiasOneStore
 )
 
 // Result describes a run.

@@ -38,6 +38,7 @@ func (c *Cluster) decideLiveness() {
 func (c *Cluster) beginLiveness(d *Decision) {
 	c.faults, c.livenessPhase, c.atLiveness = false, true, c.counts
 	c.network.heal()
+	c.holds = nil
 	c.annotate("faults end")
 	for _, p := range c.processes {
 		p.crashPoint = crashPoint{}
@@ -159,7 +160,7 @@ func (p *process) unconverged() string {
 		return "is busy"
 	}
 	for _, r := range p.replicas {
-		if r.model() != nil && r.model().isMerged() && (r.exists || r.logState().last != (raftlog.Position{})) {
+		if r.model() != nil && r.model().isMerged() && (r.exists || r.published() != nil || r.logState().last != (raftlog.Position{})) {
 			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, r.model().merged.region)
 		}
 	}

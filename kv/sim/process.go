@@ -37,6 +37,7 @@ type process struct {
 	id            uint64 // of the store
 	log           disk
 	data          disk
+	otherLog      LogDisk // has the raft log instead of log; may be nil
 	snapshotFiles snapshotFiles
 	bootstrapped  bool
 	corrupted     bool            // a bit on a disk has flipped
@@ -49,9 +50,10 @@ type process struct {
 
 	core      core // nil if the process is down
 	raftLog   raftlog.Log
-	logEngine engine.Engine
+	logEngine engine.Engine // nil with otherLog
 	engine    *countingEngine
-	pairs     pairs // in engine, except for what is being installed
+	pairs     pairs      // in engine, except for what is being installed
+	released  []released // since the start of the last sync that has ended
 
 	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
 	clockBase  time.Duration
@@ -86,6 +88,7 @@ type process struct {
 	lastMessage *replica.Message // for forged messages
 	lastHeader  snapshot.Header  // for forged snapshots
 	forged      int
+	staleCheck  store.StaleCheck
 	streams     []*stream // from and to this process
 	discards    uint64    // that were started
 	discarding  int       // that are in progress
@@ -97,6 +100,9 @@ func newProcess(c *Cluster, id uint64) *process {
 	p.log = newDisk(c, id, "log")
 	p.data = newDisk(c, id, "data")
 	p.snapshotFiles = newSnapshotFiles(c, id)
+	if c.opts.OtherLog != nil && (c.seed^c.seed>>2)&1 == 1 { // eight consecutive seeds have all combinations with the switches
+		p.otherLog = c.opts.OtherLog()
+	}
 	return p
 }
 
@@ -111,7 +117,7 @@ func (p *process) disk(name string) *disk {
 func (p *process) start() {
 	c := p.c
 	p.incarnation++
-	*p = process{c: c, id: p.id, log: p.log, data: p.data, snapshotFiles: p.snapshotFiles, bootstrapped: p.bootstrapped,
+	*p = process{c: c, id: p.id, log: p.log, data: p.data, otherLog: p.otherLog, snapshotFiles: p.snapshotFiles, bootstrapped: p.bootstrapped,
 		corrupted: p.corrupted, keptDown: p.keptDown, incarnation: p.incarnation, replicas: p.replicas,
 		waiting: map[uint64]*attempt{}, timestamps: &txn.Timestamps{}, clockSetAt: c.now, drift: c.initialDrift(p)}
 	for _, r := range p.replicas {
@@ -136,24 +142,14 @@ func (p *process) start() {
 
 // open opens the disks and the store.
 func (p *process) open() (core, error) {
-	logEngine, err := mem.Open(p.log.mem)
+	if err := p.openLog(); err != nil {
+		return nil, err
+	}
+	data, err := p.data.open()
 	if err != nil {
 		return nil, err
 	}
-	dataEngine, err := mem.Open(p.data.mem)
-	if err != nil {
-		return nil, err
-	}
-	p.logEngine, p.engine = logEngine, &countingEngine{Engine: dataEngine}
-	// What survived a crash may still be lost in the next one. The store treats it as durable.
-	for _, e := range []engine.Engine{logEngine, p.engine} {
-		if err := e.Write(new(engine.Batch), engine.Synced); err != nil {
-			return nil, err
-		}
-	}
-	if p.raftLog, err = raftlog.Open(logEngine, raftlog.Options{CacheBytes: p.c.cacheBytes(p)}); err != nil {
-		return nil, err
-	}
+	p.engine = &countingEngine{Engine: data}
 	if err := p.bootstrap(); err != nil {
 		return nil, err
 	}
@@ -168,6 +164,27 @@ func (p *process) open() (core, error) {
 		return p.c.wrapCore(p, opened), nil
 	}
 	return opened, nil
+}
+
+func (p *process) openLog() (err error) {
+	if p.otherLog != nil {
+		p.c.cover("other log")
+		p.raftLog, err = p.otherLog.Open()
+		return err
+	}
+	if p.logEngine, err = p.log.open(); err == nil {
+		p.raftLog, err = raftlog.Open(p.logEngine, raftlog.Options{CacheBytes: p.c.cacheBytes(p)})
+	}
+	return err
+}
+
+// crashDisks loses some of what was not synced.
+func (p *process) crashDisks() {
+	p.log.mem.Crash()
+	p.data.mem.Crash()
+	if p.otherLog != nil {
+		p.otherLog.Crash()
+	}
 }
 
 // hibernateTicks returns the number of idle ticks after which a region hibernates; 0: never.
@@ -200,16 +217,16 @@ func (p *process) bootstrap() error {
 func (p *process) coreSource() rand.Source {
 	src := rand.NewPCG(p.c.draw(drawCore, p.id, uint64(p.incarnation)), p.id)
 	if o := &p.c.opts; o.Bias == BiasClocks && o.Raft.ReadMode == raft.ReadLease && !o.NoFaults {
-		return fastElections{src}
+		return oftenLowest{src} // elections start as early as possible
 	}
 	return src
 }
 
-// fastElections usually returns the smallest random number, so elections start as early as possible.
-type fastElections struct{ rand.Source }
+// oftenLowest usually returns the smallest random number.
+type oftenLowest struct{ rand.Source }
 
 // Uint64 implements rand.Source.
-func (s fastElections) Uint64() uint64 {
+func (s oftenLowest) Uint64() uint64 {
 	if n := s.Source.Uint64(); n%4 == 0 {
 		return n
 	}
@@ -246,8 +263,7 @@ func (p *process) startFailed(err error) {
 	if p.c.opts.LogEvents {
 		p.c.logf(p, "does not start: %v", err)
 	}
-	p.log.mem.Crash()
-	p.data.mem.Crash()
+	p.crashDisks()
 }
 
 // clock returns the time on the process's clock. It runs slightly fast or slow, and may have jumped.
@@ -374,8 +390,7 @@ func (p *process) end() {
 	p.core = nil
 	p.logStates()
 	p.incarnation++
-	p.log.mem.Crash()
-	p.data.mem.Crash()
+	p.crashDisks()
 	p.snapshotFiles.Crash()
 	for _, id := range slices.Sorted(maps.Keys(p.waiting)) {
 		p.c.sendReply(p.waiting[id], reply{lost: true})

@@ -48,6 +48,33 @@ var regionBugs = []injectedBug{
 			})
 		}}, []string{"data-removed"}},
 
+	{"a peer sends messages after its log was removed", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		turn: func(f *faultyStore, effects effectList) effectList {
+			for _, r := range f.p.replicas {
+				if id := r.lastRemoved(); id != 0 {
+					m := replica.Message{RegionID: r.id, From: region.Peer{ID: id, StoreID: f.p.id}, Raft: raft.Message{Type: raft.MsgPreVote}}
+					return append(effects, store.Send{Messages: []replica.Message{m}})
+				}
+			}
+			return effects
+		}}, []string{"removed-peer"}},
+
+	{"a sync of the data is reported at its start", swarmed, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		return replace(effects, func(s store.SyncData) store.Effect {
+			f.p.inbox = append(f.p.inbox, store.DataSynced(s))
+			return s
+		})
+	}}, []string{"install-alone"}},
+
+	{"readers don't notice that keys are deleted", swarmed, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		return replace(effects, func(p store.Publish) store.Effect {
+			for i := range p.Views {
+				p.Views[i].Installs = 0
+			}
+			return p
+		})
+	}}, []string{"view-withdrawn"}},
+
 	{"the log of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2, Ticks: 100, Limits: replica.Limits{CompactEntries: 1 << 20}},
 		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 			return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
@@ -192,10 +219,11 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 	return region.Peer{}, false
 }
 
-// splits and merges are options with many of these.
+// splits and merges are options with many of these. swarmed has both, and no log is compacted.
 var (
-	splits = Options{MaxRegions: 12, Bias: BiasRegions}
-	merges = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
+	swarmed = Options{Bias: BiasOneStore, SpareStores: 1, Regions: 3, MaxRegions: 7, Clients: 1, Limits: replica.Limits{CompactEntries: 1000}}
+	splits  = Options{MaxRegions: 12, Bias: BiasRegions}
+	merges  = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
 )
 
 // changeCreated lets change add to a write that creates regions, for each new one.

@@ -27,8 +27,7 @@ type replicaState struct {
 	durable durable    // survives every crash
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
-	removedPeer uint64  // the last peer whose log was removed
-	removed     durable // what it had made durable
+	removed []removedPeer // the peers whose logs were removed, ascending
 
 	// The fields below are reset when the process starts.
 
@@ -43,6 +42,7 @@ type replicaState struct {
 	truncated   uint64
 	compactable uint64 // the log may be compacted up to here, according to the applied entries
 	view        replica.View
+	leased      replica.View // the last view with a lease: a slow reader may still rely on it
 }
 
 // durable is what a store has made durable, so other stores may rely on it.
@@ -72,10 +72,18 @@ func (p *process) replica(regionID uint64) *replicaState {
 // restart resets all fields that don't describe the disks. It also resets the tombstone, which a crash may have lost; read loads
 // it again.
 func (r *replicaState) restart(p *process) {
-	*r = replicaState{p: p, id: r.id, peer: r.peer, durable: r.durable, written: r.written}
+	*r = replicaState{p: p, id: r.id, peer: r.peer, durable: r.durable, written: r.written, removed: r.removed}
 }
 
 func (r *replicaState) model() *regionModel { return r.p.c.model.regions[r.id] }
+
+// published returns the view that readers find; nil if there is none.
+func (r *replicaState) published() *replica.View {
+	if r.view.Peer.ID == 0 || r.view.Removed {
+		return nil
+	}
+	return &r.view
+}
 
 // hasData reports whether the store has data of the region, or is installing a snapshot of it.
 func (r *replicaState) hasData() bool { return r.exists || r.installing }
@@ -103,22 +111,12 @@ func (r *replicaState) read(s engine.Snapshot) {
 	if rec.Tombstone {
 		r.tombstone = rec.Peer.ID
 	} else if known {
+		r.checkNotRemoved(rec.Peer.ID, "has a live record")
 		r.peer = rec.Peer.ID
 	}
 	r.exists, r.member, r.applied = exists, exists && known && !rec.Tombstone, applied.Index
 	r.state, r.dataRange = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}, rec.Region.Range
 }
-
-// logRemoved records that the peer was destroyed.
-func (r *replicaState) logRemoved() {
-	if r.durable != (durable{}) {
-		r.removedPeer, r.removed, r.durable = r.peer, r.durable, durable{}
-	}
-}
-
-// isDestroyed reports whether the last peer of this store was destroyed. Its votes and acknowledgements still count, because a slow
-// leader may act on them much later. That is safe: the peer never votes again, so it can't be part of a conflicting quorum.
-func (r *replicaState) isDestroyed() bool { return r.peer == r.removedPeer && r.durable == (durable{}) }
 
 // checkStart compares what a starting store finds with what it had made durable.
 func (r *replicaState) checkStart() {
@@ -213,7 +211,7 @@ func (p *process) loadData() {
 }
 
 // resumeInstall finds out whether the store will install a snapshot again. It won't if the snapshot was for a peer that is destroyed. If it
-// has no record of the region, but another region has its keys, a split must be applied again first.
+// has no record of the region, but another region has its keys, that one is the source of a merge, and must be destroyed again first.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -273,16 +271,23 @@ func (p *process) checkWrite(b *engine.Batch) {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
 	defer s.Close()
+	released := len(p.released)
 	for _, r := range changed {
 		r.checkApplied(s)
+	}
+	for _, k := range p.released[released:] {
+		k.by.checkViewWithdrawn()
 	}
 	p.checkData(changed)
 }
 
 // checkApplied checks the entries that a write has applied.
 func (r *replicaState) checkApplied(s engine.Snapshot) {
-	before, existed := r.applied, r.exists
+	before, existed, keys := r.applied, r.exists, r.dataRange
 	r.read(s)
+	if existed && !(r.exists && r.dataRange.Intersect(keys).Equal(keys)) {
+		r.p.released = append(r.p.released, released{r, keys, r.p.c.counts.DataWrites})
+	}
 	switch {
 	case !r.exists:
 		if existed && r.model().state().merging == nil {
@@ -389,9 +394,9 @@ func (r *replicaState) logLength() uint64 {
 // checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it durably. The leader may not
 // have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
-	hasEntry := func(q *replicaState) bool {
-		if q.isDestroyed() {
-			return q.removed.last.Index >= e.Index && q.removed.last.Term >= e.Term
+	hasEntry := func(q *replicaState, removed *durable) bool {
+		if removed != nil {
+			return removed.last.Index >= e.Index && removed.last.Term >= e.Term
 		}
 		if q.durable.last.Index < e.Index {
 			return false
@@ -413,11 +418,8 @@ func (r *replicaState) checkVotes(term uint64) {
 	if entry == nil || r.model().isMerged() {
 		return
 	}
-	hasVoted := func(q *replicaState) bool {
-		hard := q.durable.hard
-		if q.isDestroyed() {
-			hard = q.removed.hard
-		}
+	hasVoted := func(q *replicaState, removed *durable) bool {
+		hard := cmp.Or(removed, &q.durable).hard
 		return hard.Term > term || hard.Term == term && hard.Vote == r.view.Peer.ID
 	}
 	if !r.hasQuorum(entry.state, hasVoted) {
@@ -428,10 +430,16 @@ func (r *replicaState) checkVotes(term uint64) {
 
 // hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the one before the last
 // change. Only the peers that the configuration names count, and no later or earlier peer on the same store.
-func (r *replicaState) hasQuorum(state *regionState, condition func(*replicaState) bool) bool {
+//
+// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow leader may act on its votes and
+// acknowledgements much later. That is safe only because such a peer never takes part in another quorum (checkNotRemoved).
+func (r *replicaState) hasQuorum(state *regionState, condition func(q *replicaState, removed *durable) bool) bool {
 	named := func(peer region.Peer) bool {
 		q := r.p.c.process(peer.StoreID).replica(r.id)
-		return q.peer == peer.ID && condition(q)
+		if i := slices.IndexFunc(q.removed, func(p removedPeer) bool { return p.id == peer.ID }); i >= 0 {
+			return condition(q, &q.removed[i].durable)
+		}
+		return q.peer == peer.ID && condition(q, nil)
 	}
 	return state.quorum(named) || state.previous != nil && state.previous.quorum(named)
 }

@@ -1,16 +1,20 @@
-// The simulated scheduler: the real view of the cluster, fed by reports of leaders that may be late or lost. Clients ask it for
-// the region of a key, and stores ask it whether a silent peer is still a member.
+// The simulated scheduler: the real view of the cluster and the real balancer, fed by reports of leaders that may be late or lost.
+// Clients ask it for the region of a key, and stores ask it whether a peer is still a member.
+//
+// A run is too short for the scheduler's intervals, so a tick stands for one of its seconds. Only timestamps use the true time.
 
 package sim
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/tso"
 )
@@ -21,6 +25,9 @@ type scheduler struct {
 	lastID  uint64 // of regions and peers
 	reports uint64
 
+	balancer *balance.Balancer
+	patrols  bool // the balancer starts operators by itself
+
 	oracle      *tso.Oracle
 	savedBound  int64         // of the timestamps
 	clockOffset time.Duration // of the machine on which the scheduler runs
@@ -29,15 +36,35 @@ type scheduler struct {
 // firstNewID is greater than the ids of the initial regions and peers.
 const firstNewID = 100_000
 
-// reportTicks is the time between two reports of a leader.
-const reportTicks = 10
+const (
+	reportTicks = 10 // between two reports of a store, and of a leader whose region hasn't changed
+	staleTicks  = 3  // between two rounds of a store's check for stale peers
+)
 
 func newScheduler(c *Cluster) scheduler {
-	view, err := cluster.New(cluster.Meta{ClusterID: clusterID, Bootstrapped: true}, c.initialRegions())
+	o := &c.opts
+	meta := cluster.Meta{ClusterID: clusterID, Bootstrapped: true}
+	for id := range uint64(o.Stores + o.SpareStores) {
+		meta.Stores = append(meta.Stores, cluster.Store{ID: id + 1, Address: fmt.Sprintf("store%d:20160", id+1)})
+	}
+	view, err := cluster.New(meta, c.initialRegions())
 	if err != nil {
 		panic(err)
 	}
-	return scheduler{Cluster: view, c: c, lastID: firstNewID, oracle: tso.New(0, tso.Options{})}
+	options := balance.Options{Replicas: (o.Stores - 1) | 1, DownAfter: time.Minute, SplitMergeInterval: time.Minute}
+	if o.MaxRegions > o.Regions && (o.Bias == BiasAll || o.Bias == BiasOneStore) {
+		options.MaxMergeMiB = 2 * keyMiB
+	}
+	return scheduler{Cluster: view, c: c, lastID: firstNewID, oracle: tso.New(0, tso.Options{}), balancer: balance.New(options, began),
+		patrols: true}
+}
+
+// keyMiB is the size that leaders report for each key of a region. The balancer ignores small differences.
+const keyMiB = 64
+
+// balancerMillis returns the time on the balancer's clock.
+func (s *scheduler) balancerMillis() int64 {
+	return began + (s.c.now * (time.Second / tick)).Milliseconds()
 }
 
 // began is the time at the start of a run, in milliseconds since 1970.
@@ -81,53 +108,86 @@ func (s *scheduler) newIDs(n int) uint64 {
 	return s.lastID + 1 - uint64(n)
 }
 
-// report sends the reports of all leaders, and tells peers what the scheduler knows about their regions: silent peers every time,
-// the other peers every eighth time. Not every removed peer notices the silence: it may hibernate, or lead without checking its
-// quorum.
+// report sends the reports of all stores and leaders.
 func (c *Cluster) report() {
-	turn := uint64(c.now / (reportTicks * tick))
-	if chance := c.draw(drawScheduler, turn); c.faults && chance%8 == 0 {
-		c.scheduler.changeLeader(chance >> 8)
+	s := &c.scheduler
+	if chance := c.draw(drawScheduler, uint64(c.now/(reportTicks*tick))); c.faults && chance%8 == 0 {
+		s.changeLeader(chance >> 8)
 	}
 	for _, p := range c.processes {
 		if p.core == nil || p.paused() {
 			continue
 		}
+		_ = s.StoreHeartbeat(cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39}, s.balancerMillis())
 		for _, r := range p.replicas {
-			v := &r.view
-			if v.Leads() && !v.Removed {
-				c.reportLeader(v)
-			}
-			if v.Peer.ID != 0 && !v.Removed && (v.Leaderless || (turn+r.id)%8 == 0) {
-				p.receive(c.scheduler.lookUp(v.Region))
-			}
+			r.report()
 		}
 	}
 	c.at(c.now+reportTicks*tick, event{kind: evReports})
 }
 
-func (c *Cluster) reportLeader(v *replica.View) {
+// report sends the report of a region, if its peer here is to do that.
+func (r *replicaState) report() {
+	c, v := r.p.c, r.published()
+	if v == nil || !v.Reports() {
+		return
+	}
 	c.scheduler.reports++
 	if delay, lost := c.network.clientLink(drawReport, c.scheduler.reports); !lost {
-		info := cluster.RegionInfo{Region: v.Region, Leader: v.Leader, Term: v.Term}
+		info := cluster.RegionInfo{Region: v.Region, Leader: v.Leader, Term: v.Term, Learners: v.Learners, Pending: v.Pending, Down: v.Down,
+			ApproximateSize: uint64(len(c.keyspace.in(v.Region.Range))) * keyMiB << 20}
 		c.at(c.now+delay, event{kind: evReport, report: &info})
 	}
 }
 
-// lookUp returns what the scheduler tells a store about a region.
-func (s *scheduler) lookUp(r region.Region) store.Event {
-	if known, ok := s.RegionByID(r.ID); ok {
-		return store.CurrentRegion{Region: known.Region}
+func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
+	switch _, err := c.scheduler.RegionHeartbeat(*info); {
+	case errors.Is(err, cluster.ErrInvalid):
+		c.fail("epoch", "the scheduler refuses a report: %v", err)
+	case err == nil:
+		c.sendOrder(info.Region.ID)
 	}
-	unknown := store.UnknownRegion{RegionID: r.ID}
-	for _, holder := range s.ScanRegions(r.Range, math.MaxInt) {
-		unknown.Holders = append(unknown.Holders, holder.Region)
-	}
-	return unknown
 }
 
-func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
-	if _, err := c.scheduler.RegionHeartbeat(*info); errors.Is(err, cluster.ErrInvalid) {
-		c.fail("epoch", "the scheduler refuses a report: %v", err)
+// checkStalePeers runs a round of each store's check for stale peers.
+func (c *Cluster) checkStalePeers() {
+	var views []replica.View
+	for _, p := range c.processes {
+		if p.core == nil || p.paused() || p.heldFor(holdLookup, 0) > 0 {
+			continue
+		}
+		views = views[:0]
+		for _, r := range p.replicas {
+			if v := r.published(); v != nil {
+				views = append(views, *v)
+			}
+		}
+		_ = p.staleCheck.Round(views, regionLookup{c.scheduler.Cluster}, p)
 	}
+	c.at(c.now+staleTicks*tick, event{kind: evStaleChecks})
+}
+
+// ReportRegion implements store.Reporter.
+func (p *process) ReportRegion(current region.Region) {
+	p.receive(store.CurrentRegion{Region: current})
+}
+
+// ReportUnknownRegion implements store.Reporter.
+func (p *process) ReportUnknownRegion(regionID uint64, holders []region.Region) {
+	p.receive(store.UnknownRegion{RegionID: regionID, Holders: holders})
+}
+
+// regionLookup implements store.Scheduler.
+type regionLookup struct{ view *cluster.Cluster }
+
+func (l regionLookup) Region(id uint64) (region.Region, bool, error) {
+	info, known := l.view.RegionByID(id)
+	return info.Region, known, nil
+}
+
+func (l regionLookup) Regions(keys region.Range) (regions []region.Region, _ error) {
+	for _, info := range l.view.ScanRegions(keys, math.MaxInt) {
+		regions = append(regions, info.Region)
+	}
+	return regions, nil
 }

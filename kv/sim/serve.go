@@ -85,7 +85,7 @@ func (p *process) unlatch(a *attempt) {
 
 // context returns what a request says about the region.
 func (a *attempt) context() store.RequestContext {
-	return store.RequestContext{ClusterID: clusterID, StoreID: a.process.id, RegionID: a.region, Epoch: a.route.region.Epoch}
+	return store.RequestContext{ClusterID: clusterID, StoreID: a.process.id, RegionID: a.region, Epoch: a.route.Region.Epoch}
 }
 
 // anyReplica reports whether a follower may serve the request.
@@ -145,8 +145,8 @@ var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 // mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some readers use the loop
 // nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
-	r := p.replica(a.region)
-	return r.view.Region.Epoch == a.route.region.Epoch && r.holdsLease() && !p.paused() &&
+	v := p.replica(a.region).published()
+	return v != nil && v.Serves(a.context(), clusterID, 0, p.clock()) && !p.paused() &&
 		(p.c.meter != nil || p.c.draw(drawLeaseRead, a.id, 1)%4 > 0)
 }
 
@@ -161,8 +161,7 @@ func (p *process) leaseRead(a *attempt) {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
 	defer snap.Close()
-	r := p.replica(a.region)
-	if r.view.Installs != a.leaseView.Installs || r.view.Region.Epoch != a.leaseView.Region.Epoch || r.view.Removed {
+	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 		return
 	}

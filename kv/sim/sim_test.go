@@ -58,6 +58,9 @@ var scenarios = []sim.Scenario{
 		Transactors: 1, CollectGarbage: true, Raft: raft.Config{ReadMode: raft.ReadLease}, Limits: replica.Limits{StoreCompactBytes: 1000}},
 		MustCover: []string{"split", "merge committed", "peer moved", "snapshot installed", "crash", "joint change", "follower read",
 			"checksums compared", "applied in the background", "log synced in the background"}},
+	{Name: "swarm", Options: sim.Options{Bias: sim.BiasOneStore, SpareStores: 1, Regions: 3, MaxRegions: 6, Keys: 12, Clients: 2,
+		FollowerReaders: 1, Ticks: 600, LivenessTicks: 600}, Seeds: 12, MustCover: []string{"messages held", "streams held", "installs held", "syncs held",
+		"peer destroyed", "merge committed", "split", "snapshot installed", "other log"}},
 	{Name: "disk failures", Options: sim.Options{Bias: sim.BiasDiskFailures, MaxRegions: 5}, MustCover: []string{"disk failed",
 		"bit flipped", "corrupt disk refused"}},
 }
@@ -68,6 +71,7 @@ func TestSeeds(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.Name, func(t *testing.T) {
 			s.Seeds, s.AsyncApply, s.AsyncLogWrites = cmp.Or(s.Seeds, 6), sim.BySeed, sim.BySeed
+			s.OtherLog = newSegmentDisk
 			if testing.Short() {
 				s.Seeds, s.MustCover = 2, nil // too few to reach every coverage point
 			}

@@ -12,6 +12,7 @@
 //	15.100 delay 2->1 for 30.0
 //	15.100 network loss 10 duplicates 20 delays 100
 //	16.000 disk 2 log full
+//	16.500 hold 3 messages of 2 for 80.000
 //	17.000 transfer region 1 at 2 to 3
 //	18.000 split region 1 at 2 keys 3,4 ids 100011
 //	19.000 merge region 1 at 2 into 100011
@@ -125,6 +126,11 @@ func (d *Decision) String() string {
 	case VerbPause, VerbStall, VerbJump:
 		if d.What != "" {
 			s += " before " + d.What
+		}
+		s += " for " + formatTicks(d.For)
+	case VerbHold:
+		if s += " " + d.What; d.Region != 0 {
+			s += fmt.Sprintf(" of %d", d.Region)
 		}
 		s += " for " + formatTicks(d.For)
 	case VerbDisk:
@@ -293,6 +299,13 @@ func (p *traceParser) aboutStore(d *Decision) {
 		if d.Verb == VerbStall && len(p.words) > 0 && p.words[0] == "before" {
 			p.expect("before")
 			d.What = p.word()
+		}
+		d.For = p.duration()
+	case VerbHold:
+		d.What = p.oneOf(holdMessages, holdStream, holdInstall, holdSync, holdApply, holdLookup)
+		if d.What == holdMessages || d.What == holdStream {
+			p.expect("of")
+			d.Region = p.number()
 		}
 		d.For = p.duration()
 	case VerbDisk:

@@ -479,8 +479,9 @@ var stages = []Stage{
 			{"kv/raftstore/replica/read.go", "pendingReads.failAll"},
 			{"kv/raftstore/replica/read.go", "pendingReads.cancel"},
 			{"kv/raftstore/replica/view.go", "Replica.leaseUntil"},
+			{"kv/raftstore/replica/view.go", "View.Serves"},
+			{"kv/raftstore/replica/view.go", "View.Unchanged"},
 			{"kv/raftstore/requests.go", "RaftStore.byLease"},
-			{"kv/raftstore/requests.go", "fits"},
 		},
 		Tests: []Test{
 			{Name: "TestViewsMatchDisk", Points: 2},

@@ -43,6 +43,8 @@ type Disk struct {
 	stats   Stats
 	syncErr error   // of the next sync
 	owner   *Engine // the open engine, or nil
+
+	checkpoints int // how often the records were replaced
 }
 
 // NewDisk returns an empty disk. All randomness comes from rng, which belongs to the disk.
@@ -86,20 +88,24 @@ func (d *Disk) put(rec []byte) {
 }
 
 // sync makes every record durable. Needs mu.
-func (d *Disk) sync() error {
+func (d *Disk) sync() error { return d.syncUpTo(len(d.records)) }
+
+// syncUpTo makes the first n records durable. Needs mu.
+func (d *Disk) syncUpTo(n int) error {
 	d.stats.Syncs++
 	d.stats.Busy += d.opts.SyncCost
 	if err := d.syncErr; err != nil {
 		d.syncErr = nil
 		return fmt.Errorf("sync: %w", err)
 	}
-	d.durable = len(d.records)
+	d.durable = max(d.durable, n)
 	return nil
 }
 
 // replace replaces all records by one, which is durable, as the rename of a synced file does. Needs mu.
 func (d *Disk) replace(rec []byte) {
 	d.stats.Writes++
+	d.checkpoints++
 	d.stats.BytesUsed = 0
 	d.records = nil
 	d.put(rec)

@@ -73,6 +73,29 @@ func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 	return nil
 }
 
+// StartSync begins a sync of everything written so far. It takes effect when finish is called: a crash before that may lose those
+// writes, and later writes are not covered. The errors of finish are those of Write.
+func (e *Engine) StartSync() (finish func() error) {
+	d := e.disk
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	covered, checkpoints := len(d.records), d.checkpoints
+	return func() error {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		switch {
+		case e.dead:
+			return engine.ErrClosed
+		case e.failed != nil:
+			return fmt.Errorf("%w: %w", engine.ErrFailed, e.failed)
+		case d.checkpoints != checkpoints:
+			covered = 0 // a checkpoint has made them durable
+		}
+		e.failed = d.syncUpTo(covered)
+		return e.failed
+	}
+}
+
 // write writes the record, syncs it if d is engine.Synced, and then makes it visible.
 func (e *Engine) write(b *engine.Batch, d engine.Durability) error {
 	var rec []byte

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
@@ -74,6 +75,28 @@ func (r *Replica) leaseUntil() time.Duration {
 		return 0
 	}
 	return r.tickedAt + time.Duration(ticks)*r.cfg.TickInterval
+}
+
+// Serves reports whether a reader may rely on the lease of this view at the time now, on a store of the cluster clusterID:
+//
+//   - the request matches in cluster, store, peer and epoch. A zero field matches everything. The epoch is zero only if both of its
+//     numbers are;
+//   - term is 0 or the view's term;
+//   - the peer leads, does not install a snapshot, and its lease (LeaseUntil) has not ended.
+func (v *View) Serves(rc RequestContext, clusterID, term uint64, now time.Duration) bool {
+	return (rc.ClusterID == 0 || rc.ClusterID == clusterID) &&
+		(rc.StoreID == 0 || rc.StoreID == v.Peer.StoreID) &&
+		(rc.PeerID == 0 || rc.PeerID == v.Peer.ID) &&
+		(rc.Epoch == region.Epoch{} || rc.Epoch == v.Region.Epoch) &&
+		(term == 0 || term == v.Term) &&
+		v.Leads() && !v.Installing && now < v.LeaseUntil
+}
+
+// Unchanged reports whether an engine snapshot that was taken between this view and the newest one has the data of this view's range.
+// newest is nil if the region has left the store. Otherwise it must have the same Installs and the same epoch: keys may have been
+// replaced or deleted meanwhile, or a split may have given them to another region. The lease may have ended.
+func (v *View) Unchanged(newest *View) bool {
+	return newest != nil && newest.Installs == v.Installs && newest.Region.Epoch == v.Region.Epoch
 }
 
 // sameView reports whether two views are equal, except for Last and Committed. Regions with equal epochs are equal.

@@ -74,10 +74,9 @@ type Answer struct {
 //
 // A reader may serve a read without asking the peer if it follows these steps:
 //
-//  1. the request fits Region and Peer, and LeaseUntil is after the store's clock;
+//  1. the view Serves the request;
 //  2. take an engine snapshot;
-//  3. the newest View still has the same Installs and epoch. Otherwise the snapshot may mix old and new data, or lack keys that
-//     a split has given to another region.
+//  3. the newest view is Unchanged.
 //
 // The lease may end after step 1: the engine snapshot still holds every write that was acknowledged before the read began.
 type View struct {
@@ -115,6 +114,10 @@ type View struct {
 
 // Leads reports whether the peer led when the view was made.
 func (v *View) Leads() bool { return v.Leader != region.Peer{} && v.Leader == v.Peer }
+
+// Reports reports whether the peer is to tell the scheduler about its region. A joint change ends by itself, and until then the region
+// could execute no order. That includes the time until a leader that has lost its vote has a successor.
+func (v *View) Reports() bool { return v.Leads() && v.Joint == nil && v.Role(v.Peer.ID) != Learner }
 
 // Stream requests to send a snapshot: read Source through a snapshot.Source, send it to the store of Header.To, close Source, and
 // report the result to SnapshotSent, also after a failure.

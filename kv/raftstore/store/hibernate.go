@@ -6,7 +6,7 @@
 //
 // A follower assumes that its leader still leads while the leader's store sends heartbeats. That is wrong if the leader has changed,
 // and all messages about it were lost. A member of the region that is awake finds out, because it ticks, and wakes the others. No
-// member wakes a peer that was removed meanwhile, so package node asks the scheduler now and then (CurrentRegion).
+// member wakes a peer that was removed meanwhile, so the driver asks the scheduler now and then (StaleCheck).
 
 package store
 

@@ -1,0 +1,166 @@
+// The cache of regions. It is plain data.
+
+package routing
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+
+	"tinykv/kv/region"
+)
+
+// Location is a region, and the peer to which requests for it go.
+type Location struct {
+	Region region.Region
+	Peer   region.Peer
+	// Outdated is set if the region may have changed. Then the client asks the scheduler. While the scheduler doesn't respond, the
+	// client still uses the region, since the stores correct the client.
+	Outdated bool
+}
+
+// entry is a cached region. Its peer is the leader, as far as the client knows.
+type entry struct {
+	Location
+	failures int // consecutive attempts without a response
+}
+
+// Cache holds regions that don't overlap, in the order of their keys. It may have gaps. The zero value is empty. It is not
+// safe for concurrent use.
+type Cache struct {
+	entries []*entry
+}
+
+// Find returns the region that contains key.
+func (c *Cache) Find(key []byte) (Location, bool) {
+	i := c.firstEndingAfter(key)
+	if i < len(c.entries) && c.entries[i].Region.Range.Contains(key) {
+		return c.entries[i].Location, true
+	}
+	return Location{}, false
+}
+
+// FindBefore returns the region that contains the keys right before end, for reverse scans. An empty end is beyond the last
+// key.
+func (c *Cache) FindBefore(end []byte) (Location, bool) {
+	if i := c.firstReaching(end); i < len(c.entries) && HoldsBefore(c.entries[i].Region.Range, end) {
+		return c.entries[i].Location, true
+	}
+	return Location{}, false
+}
+
+// HoldsBefore reports whether r contains the keys right before end.
+func HoldsBefore(r region.Range, end []byte) bool {
+	if len(end) == 0 {
+		return len(r.End) == 0
+	}
+	return bytes.Compare(r.Start, end) < 0 && (len(r.End) == 0 || bytes.Compare(end, r.End) <= 0)
+}
+
+// Insert adds a region and removes those that overlap with it. If one of those is newer, it changes nothing and returns false:
+// after a split, the scheduler can return outdated regions for a moment.
+func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
+	if len(r.Peers) == 0 || r.Range.IsEmpty() {
+		return false
+	}
+	from := c.firstEndingAfter(r.Range.Start)
+	to := from
+	for ; to < len(c.entries) && c.entries[to].Region.Range.Overlaps(r.Range); to++ {
+		old := c.entries[to].Region
+		if c.entries[to].Outdated {
+			continue
+		}
+		if old.ID == r.ID && r.Epoch.OlderThan(old.Epoch) || old.ID != r.ID && r.Epoch.Version < old.Epoch.Version {
+			return false
+		}
+	}
+	if !slices.Contains(r.Peers, leader) {
+		leader = r.Peers[0] // a follower returns the leader in its error
+	}
+	c.entries = slices.Replace(c.entries, from, to, &entry{Location: Location{Region: r, Peer: leader}})
+	return true
+}
+
+// SetOutdated marks a region as outdated or not, unless the cache has it with another epoch.
+func (c *Cache) SetOutdated(r region.Region, outdated bool) {
+	if i, ok := c.index(r); ok {
+		c.entries[i].Outdated = outdated
+	}
+}
+
+// SetLeader sets the leader of r. If r has no such peer, it is outdated.
+func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
+	i, ok := c.index(r)
+	if !ok {
+		return
+	}
+	if !slices.Contains(r.Peers, peer) {
+		c.entries[i].Outdated = true
+		return
+	}
+	c.entries[i].Peer, c.entries[i].failures = peer, 0
+}
+
+// MarkUnreachable records that a peer didn't respond, and selects the next one, which may return the leader. Once every peer has
+// failed, the region is outdated.
+func (c *Cache) MarkUnreachable(at Location) {
+	i, ok := c.index(at.Region)
+	if !ok || c.entries[i].Peer != at.Peer {
+		return
+	}
+	e := c.entries[i]
+	e.failures++
+	if e.failures >= len(at.Region.Peers) {
+		e.failures, e.Outdated = 0, true
+	}
+	next := slices.Index(at.Region.Peers, at.Peer) + 1
+	e.Peer = at.Region.Peers[next%len(at.Region.Peers)]
+}
+
+// Correct updates the cache from the response of at.Peer, which is an error of package region, or nil. Errors that say nothing about
+// the region only show that the peer responds.
+func (c *Cache) Correct(at Location, err error) {
+	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer {
+		c.entries[i].failures = 0
+	}
+	switch e := err.(type) {
+	case *region.NotLeaderError:
+		if e.Leader == (region.Peer{}) {
+			c.MarkUnreachable(at) // the next peer may know the leader
+		} else {
+			c.SetLeader(at.Region, e.Leader)
+		}
+	case *region.EpochNotMatchError:
+		c.SetOutdated(at.Region, true)
+		for _, r := range e.Current {
+			leader, _ := r.PeerOn(at.Peer.StoreID) // it probably leads, since it led the region before
+			c.Insert(r, leader)
+		}
+	case *region.NotFoundError, *region.KeyNotInRegionError, *region.PeerNotMatchError, *region.StoreNotMatchError:
+		c.SetOutdated(at.Region, true)
+	}
+}
+
+// index returns the position of r, if the cache has it with the same epoch.
+func (c *Cache) index(r region.Region) (int, bool) {
+	i := c.firstEndingAfter(r.Range.Start)
+	if i < len(c.entries) && c.entries[i].Region.ID == r.ID && c.entries[i].Region.Epoch == r.Epoch {
+		return i, true
+	}
+	return 0, false
+}
+
+func (c *Cache) firstEndingAfter(key []byte) int {
+	return sort.Search(len(c.entries), func(i int) bool {
+		end := c.entries[i].Region.Range.End
+		return len(end) == 0 || bytes.Compare(end, key) > 0
+	})
+}
+
+// firstReaching returns the position of the first entry that ends at end or after it.
+func (c *Cache) firstReaching(end []byte) int {
+	return sort.Search(len(c.entries), func(i int) bool {
+		e := c.entries[i].Region.Range.End
+		return len(e) == 0 || len(end) > 0 && bytes.Compare(e, end) >= 0
+	})
+}

@@ -1,0 +1,134 @@
+package routing
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/region"
+)
+
+// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1 to 3 are id*10+1 to id*10+3.
+func reg(text string) region.Region {
+	var bounds string
+	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}
+	fmt.Sscan(text, &r.ID, &bounds, &r.Epoch.Version)
+	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")
+	r.Range = region.Range{Start: []byte(start), End: []byte(end)}
+	for store := uint64(1); store <= 3; store++ {
+		r.Peers = append(r.Peers, region.Peer{ID: r.ID*10 + store, StoreID: store})
+	}
+	return r
+}
+
+func (c *Cache) String() string {
+	var words []string
+	for _, e := range c.entries {
+		word := fmt.Sprintf("%d:%s-%s@%d", e.Region.ID, e.Region.Range.Start, e.Region.Range.End, e.Peer.StoreID)
+		if e.Outdated {
+			word += "?"
+		}
+		words = append(words, word)
+	}
+	return strings.Join(words, " ")
+}
+
+func TestCacheKeepsTheNewestEpoch(t *testing.T) {
+	for _, c := range []struct {
+		learn []string
+		want  string
+	}{
+		{[]string{"1 .-. 1", "1 .-g 2"}, "1:-g@1"},
+		{[]string{"1 .-g 2", "1 .-. 1"}, "1:-g@1"}, // the scheduler returned an older region than a store
+		{[]string{"1 .-g 2", "2 g-. 2"}, "1:-g@1 2:g-@1"},
+		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 1"}, "1:-g@1 2:g-@1"},
+		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 3"}, "3:-@1"},
+		{[]string{"1 .-g 2", "2 f-. 2"}, "2:f-@1"}, // for equal versions, the later region wins
+		{[]string{"1 .-g 2", "1 .-g 2"}, "1:-g@1"},
+		{[]string{"1 g-a 2"}, ""},
+	} {
+		var got Cache
+		for _, text := range c.learn {
+			r := reg(text)
+			got.Insert(r, r.Peers[0])
+		}
+		assert.Equal(t, c.want, got.String(), "learn %v", c.learn)
+	}
+}
+
+func TestCacheFindsRegionByKeyAndByEndKey(t *testing.T) {
+	var c Cache
+	for _, text := range []string{"1 .-g 1", "2 g-p 1", "3 t-. 1"} {
+		c.Insert(reg(text), region.Peer{})
+	}
+	for _, q := range []struct {
+		key          string
+		find, before uint64
+	}{
+		{"", 1, 3}, {"a", 1, 1}, {"g", 2, 1}, {"h", 2, 2}, {"p", 0, 2}, {"q", 0, 0}, {"t", 3, 0}, {"u", 3, 3},
+	} {
+		at, ok := c.Find([]byte(q.key))
+		assert.Equal(t, q.find, at.Region.ID, "find %q", q.key)
+		assert.Equal(t, q.find != 0, ok, "find %q", q.key)
+		at, ok = c.FindBefore([]byte(q.key))
+		assert.Equal(t, q.before, at.Region.ID, "before %q", q.key)
+		assert.Equal(t, q.before != 0, ok, "before %q", q.key)
+	}
+}
+
+func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
+	var c Cache
+	r := reg("1 .-. 1")
+	c.Insert(r, r.Peers[1])
+	var tried []uint64
+	for range 10 {
+		at, _ := c.Find([]byte("k"))
+		if at.Outdated {
+			break
+		}
+		tried = append(tried, at.Peer.StoreID)
+		c.MarkUnreachable(at)
+	}
+	assert.Equal(t, "[2 3 1]", fmt.Sprint(tried))
+
+	c.Insert(r, r.Peers[0])
+	stale := Location{Region: r, Peer: r.Peers[2]}
+	c.MarkUnreachable(stale) // the cache already has another peer
+	c.SetLeader(r, r.Peers[2])
+	c.SetLeader(reg("1 .-. 9"), r.Peers[1]) // the cache has another epoch
+	assert.Equal(t, "1:-@3", c.String())
+	c.SetLeader(r, region.Peer{ID: 99, StoreID: 9})
+	assert.Equal(t, "1:-@3?", c.String())
+}
+
+func TestAnyRegionReplacesAnOutdatedOne(t *testing.T) {
+	var c Cache
+	c.Insert(reg("1 .-. 5"), region.Peer{})
+	c.SetOutdated(reg("1 .-. 5"), true)
+	c.Insert(reg("2 .-g 3"), region.Peer{})
+	assert.Equal(t, "2:-g@1", c.String())
+}
+
+func TestErrorsCorrectTheCache(t *testing.T) {
+	r := reg("1 .-. 1")
+	for _, test := range []struct {
+		err  error
+		want string
+	}{
+		{nil, "1:-@2"},
+		{&region.BusyError{}, "1:-@2"},
+		{&region.NotLeaderError{}, "1:-@3"},
+		{&region.NotLeaderError{Leader: r.Peers[0]}, "1:-@1"},
+		{&region.EpochNotMatchError{}, "1:-@2?"},
+		{&region.EpochNotMatchError{Current: []region.Region{reg("1 .-g 2"), reg("2 g-. 2")}}, "1:-g@2 2:g-@2"},
+		{&region.NotFoundError{}, "1:-@2?"},
+	} {
+		var c Cache
+		c.Insert(r, r.Peers[1])
+		at, _ := c.Find(nil)
+		c.Correct(at, test.err)
+		assert.Equal(t, test.want, c.String(), "%v", test.err)
+	}
+}

@@ -1,0 +1,58 @@
+// The check for stale peers. A peer may have been removed, or its region merged, while its store was away. Only the scheduler can tell.
+
+package store
+
+import (
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+)
+
+// Scheduler answers the questions of a StaleCheck. Its answers may be outdated.
+type Scheduler interface {
+	// Region returns the region with this id; false if the scheduler knows none.
+	Region(id uint64) (region.Region, bool, error)
+	// Regions returns the regions that have keys of a range, in key order.
+	Regions(keys region.Range) ([]region.Region, error)
+}
+
+// Reporter is the driver of a store. It turns the scheduler's answers into the events CurrentRegion and UnknownRegion.
+type Reporter interface {
+	ReportRegion(current region.Region)
+	ReportUnknownRegion(regionID uint64, holders []region.Region)
+}
+
+// StaleCheck decides about which regions a store asks the scheduler. The zero value is ready to use.
+type StaleCheck struct {
+	last uint64 // the region whose turn it was in the last round
+}
+
+// Round asks about every peer that is Leaderless, and about one more, in rotation: a removed peer may hibernate, or lead without
+// checking its quorum. views are the store's newest views, ascending by region. The driver calls Round every few seconds, outside the
+// loop. The first error of the scheduler ends the round.
+func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporter) error {
+	next := max(0, slices.IndexFunc(views, func(v replica.View) bool { return v.Region.ID > c.last }))
+	for i := range views {
+		r := &views[i].Region
+		if i == next {
+			c.last = r.ID
+		} else if !views[i].Leaderless {
+			continue
+		}
+		current, known, err := scheduler.Region(r.ID)
+		if err != nil {
+			return err
+		}
+		if known {
+			to.ReportRegion(current)
+			continue
+		}
+		holders, err := scheduler.Regions(r.Range)
+		if err != nil {
+			return err
+		}
+		to.ReportUnknownRegion(r.ID, holders)
+	}
+	return nil
+}

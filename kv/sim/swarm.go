@@ -1,0 +1,217 @@
+// Swarm testing, aimed at one store (BiasOneStore).
+//
+// Faults that are spread evenly heal each other: a store rarely lags long enough to meet several changes of its regions at once. So this
+// nemesis has one victim, and the other stores keep the regions going. It also leaves out a third of its faults in each seed, and
+// prefers others, because a bug often needs much of one fault and none of another (Groce et al., "Swarm Testing", ISSTA 2012).
+
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
+)
+
+// swarm is what a seed has chosen.
+type swarm struct {
+	victim  uint64
+	faults  []func(*Cluster, *process) // each as often as it is likely
+	pause   time.Duration              // the longest time between two faults
+	longest time.Duration              // the longest hold
+}
+
+// aimedFaults are the faults that a seed chooses from. The process is the victim.
+var aimedFaults = []func(*Cluster, *process){
+	func(c *Cluster, p *process) { c.holdFor(p, holdMessages, c.randomRegion()) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdSync, 0) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdInstall, 0) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdStream, c.randomRegion()) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdApply, 0) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdLookup, 0) },
+	(*Cluster).crashVictim,
+	(*Cluster).isolateVictim,
+	(*Cluster).addSlowly,
+	func(c *Cluster, p *process) { c.transferTo(c.randomRegion(), p) },
+	func(c *Cluster, p *process) {
+		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "healthy")})
+	},
+	func(c *Cluster, p *process) { c.anyFault(p, c.randomRegion()) },
+}
+
+// choose returns one of the choices.
+func choose[T any](c *Cluster, choices ...T) T { return choices[c.rnd.IntN(len(choices))] }
+
+// drawSwarm chooses the victim, the faults, and how small the limits are that Options leaves open.
+func (c *Cluster) drawSwarm() {
+	o := &c.opts
+	s := swarm{victim: choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)), pause: choose(c, 3*tick, 6*tick, 12*tick),
+		longest: choose(c, 30*tick, 100*tick, 200*tick)}
+	for len(s.faults) == 0 {
+		for _, fault := range aimedFaults {
+			for range choose(c, 0, 1, 3) {
+				s.faults = append(s.faults, fault)
+			}
+		}
+	}
+	c.swarm, c.scheduler.patrols = s, c.rnd.IntN(6) == 0
+
+	l, r := &o.Limits, &o.Raft
+	l.CompactEntries = cmp.Or(l.CompactEntries, choose[uint64](c, 3, 8, 30, 1000))
+	l.MaxLagEntries = cmp.Or(l.MaxLagEntries, l.CompactEntries*choose[uint64](c, 1, 2, 20))
+	l.MaxSnapshots = cmp.Or(l.MaxSnapshots, choose(c, 0, 0, 1, 16))
+	l.MaxUninitialized = cmp.Or(l.MaxUninitialized, choose(c, 0, 0, 0, 2))
+	l.MaxApplyQueueBytes = cmp.Or(l.MaxApplyQueueBytes, choose[uint64](c, 0, 100))
+	r.MaxApplyBytes = cmp.Or(r.MaxApplyBytes, choose[uint64](c, 0, 1, 300))
+	r.MaxMessageBytes = cmp.Or(r.MaxMessageBytes, choose[uint64](c, 0, 0, 100))
+	r.ReadMode = cmp.Or(r.ReadMode, choose(c, raft.ReadQuorum, raft.ReadLease, raft.ReadLease))
+}
+
+// aimedFault changes a region, and now and then causes one of the seed's faults. Partitions end soon, so that the regions make progress.
+func (c *Cluster) aimedFault() {
+	p := c.process(c.swarm.victim)
+	switch c.rnd.IntN(6) {
+	case 0:
+		c.splitOnce()
+	case 1, 2, 3:
+		c.mergeNeighbours()
+	case 4:
+		c.moveOffOrBack(p)
+	case 5:
+		if c.do(Decision{Verb: VerbHeal}); c.scheduler.patrols {
+			c.orderMove(c.randomRegion())
+		}
+	}
+	if c.rnd.IntN(3) == 0 {
+		choose(c, c.swarm.faults...)(c, p)
+	}
+}
+
+// splitOnce splits a region at one key, as long as there are fewer than Options.MaxRegions.
+func (c *Cluster) splitOnce() {
+	leader := c.leader(c.randomRegion())
+	if leader == nil || len(c.model.ordered) >= c.opts.MaxRegions {
+		return
+	}
+	if keys := c.keyspace.in(leader.view.Region.Range); len(keys) > 1 {
+		c.do(Decision{Verb: VerbSplit, Region: leader.id, Store: leader.p.id, Keys: []int{choose(c, keys[1:]...)},
+			Value: c.scheduler.newIDs(idsPerRegion)})
+	}
+}
+
+// mergeNeighbours merges two neighbours if there are many regions. If their stores differ, it removes one difference instead.
+func (c *Cluster) mergeNeighbours() {
+	n := len(c.model.ordered)
+	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
+		return
+	}
+	i, side := c.rnd.IntN(n-1), c.rnd.IntN(2)
+	source, target := c.leader(c.model.ordered[i+side].id), c.model.ordered[i+1-side].state().region
+	if source == nil {
+		return
+	}
+	for _, p := range c.processes {
+		_, has := source.view.Region.PeerOn(p.id)
+		if _, needs := target.PeerOn(p.id); has != needs {
+			c.togglePeer(source, p)
+			return
+		}
+	}
+	c.do(Decision{Verb: VerbMerge, Region: source.id, Store: source.p.id, Value: target.ID})
+}
+
+func (c *Cluster) holdFor(p *process, what string, regionID uint64) {
+	c.do(Decision{Verb: VerbHold, Store: p.id, What: what, Region: regionID, For: c.randomTime(c.swarm.longest)})
+}
+
+func (c *Cluster) crashVictim(p *process) {
+	if c.rnd.IntN(2) == 0 {
+		c.do(Decision{Verb: VerbCrash, Store: p.id})
+		return
+	}
+	c.crashAt(p, c.either("WriteLog", "WriteData", "Publish", "Install", "InstallStep", "SyncEnd", "DataSynced"))
+}
+
+func (c *Cluster) isolateVictim(p *process) {
+	for _, q := range c.processes {
+		c.cut(p, q)
+		c.cut(q, p)
+	}
+}
+
+func (c *Cluster) moveOffOrBack(p *process) {
+	if leader := c.leader(c.randomRegion()); leader != nil {
+		c.togglePeer(leader, p)
+	}
+}
+
+// togglePeer removes a region's peer on a store, or adds one. Unlike the scheduler, it doesn't wait until that is wise.
+func (c *Cluster) togglePeer(leader *replicaState, p *process) {
+	v := &leader.view
+	switch peer, member := v.Region.PeerOn(p.id); {
+	case !member:
+		c.changePeer(leader, c.either("learner", "learner", "add"), c.newPeer(p.id))
+	case leader.p == p:
+		c.transferLeader(leader.id)
+	case v.Role(peer.ID) == replica.Learner && c.rnd.IntN(4) == 0:
+		c.changePeer(leader, "add", peer)
+	case len(v.Region.Peers) > 2:
+		c.changePeer(leader, "remove", peer)
+	}
+}
+
+// addSlowly gives the victim a peer whose first snapshot is outdated when it arrives.
+func (c *Cluster) addSlowly(p *process) {
+	leader := c.leader(c.randomRegion())
+	if leader == nil {
+		return
+	}
+	if _, member := leader.view.Region.PeerOn(p.id); !member {
+		c.holdFor(p, holdStream, leader.id)
+		c.changePeer(leader, "learner", c.newPeer(p.id))
+	}
+}
+
+// What a hold delays on its store.
+const (
+	holdMessages = "messages" // of one region, to the store
+	holdStream   = "streams"  // of one region, to the store
+	holdInstall  = "installs"
+	holdSync     = "syncs"   // of the data
+	holdApply    = "applies" // in the background
+	holdLookup   = "lookups" // of stale peers, at the scheduler
+)
+
+// hold delays something on a store until a time, also across restarts.
+type hold struct {
+	store, region uint64
+	what          string
+	until         time.Duration
+}
+
+func (c *Cluster) startHold(d *Decision) {
+	c.cover(d.What + " held")
+	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.until <= c.now })
+	c.holds = append(c.holds, hold{d.Store, d.Region, d.What, c.now + d.For})
+}
+
+// heldFor returns how much longer something is held on a store; 0 if it isn't.
+func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
+	for _, h := range p.c.holds {
+		if h.store == p.id && h.region == regionID && h.what == what {
+			d = max(d, h.until-p.c.now)
+		}
+	}
+	return d
+}
+
+// postpone schedules a job of this process again, and reports true, if the job is held for d. It looks again soon, because the end of
+// the faults ends all holds.
+func (p *process) postpone(j job, d time.Duration) bool {
+	if d > 0 {
+		p.later(min(d, 10*tick), j)
+	}
+	return d > 0
+}
