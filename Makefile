@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race fuzz macos readme sim nodes balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race fuzz macos readme sim nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -101,6 +101,9 @@ sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
 
 nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+
+bugs: labs ## take each real bug's fix out, and find it again | BUG=name
+	@$(LABS) bugs $(if $(BUG),--name $(BUG))
 
 crash: ## kill -9 a server while it is written to | KILLS=300
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)

@@ -22,6 +22,9 @@
 //
 // Mechanical generates mutants: each function of a stage with one condition, operator or statement changed.
 //
+// The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug out, and names a test that searches
+// with generated faults (Bug).
+//
 // Invariants:
 //
 //  1. The reference is not modified: edits are applied through an overlay.

@@ -1,0 +1,133 @@
+// Bugs we had: a search with generated faults must find each one again when its fix is taken out.
+
+package mutant
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/BurntSushi/toml"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Bug is a mutant that restores a real bug, with the test that is to find it. The test must not be written for this bug.
+type Bug struct {
+	Entry
+	Package string   `toml:"package"` // such as "./kv/sim"
+	Test    string   `toml:"test"`    // a pattern for go test -run
+	Flags   []string `toml:"flags"`   // of the test program, such as the number of seeds
+}
+
+// LoadBugs reads and checks the files of labs/bugs. It doesn't check that the edits fit the reference.
+func LoadBugs(root string) (bugs []Bug, err error) {
+	names, err := filepath.Glob(filepath.Join(root, "labs", "bugs", "*.toml"))
+	for _, name := range names {
+		var file struct{ Bug []Bug }
+		meta, err := toml.DecodeFile(name, &file)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		if unknown := meta.Undecoded(); len(unknown) > 0 {
+			return nil, fmt.Errorf("%s: unknown key %s", name, unknown[0])
+		}
+		for _, b := range file.Bug {
+			b.Kind = Mutants
+			problem := b.check()
+			if b.Survives == "" && (b.Package == "" || b.Test == "") {
+				problem = "it needs a package and a test"
+			}
+			if problem != "" {
+				return nil, fmt.Errorf("%s: bug %q: %s", name, b.Name, problem)
+			}
+			bugs = append(bugs, b)
+		}
+	}
+	return bugs, err
+}
+
+// Finding is the result of the search for a bug.
+type Finding struct {
+	Found   bool
+	Seed    string        // the first one that the failure names; "" if it names none
+	CPU     time.Duration // of the test, without its build
+	Message string        // the output from the failure on
+}
+
+var (
+	failure    = regexp.MustCompile(`(?m)^\s*(--- FAIL|panic:)`)
+	failedSeed = regexp.MustCompile(`seed[ =](\d+)`)
+)
+
+// Search builds the bug's test with the bug, and runs it until it fails or passes, for the time limit at most. It is an error if the
+// edits don't fit or don't compile.
+func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Finding, error) {
+	dir, err := os.MkdirTemp("", "bug")
+	if err != nil {
+		return Finding{}, err
+	}
+	defer os.RemoveAll(dir)
+	program := filepath.Join(dir, "search.exe")
+	if err := b.build(ctx, root, program); err != nil {
+		return Finding{}, fmt.Errorf("bug %s: %w", b.Name, err)
+	}
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	test := exec.CommandContext(limited, program, append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)...)
+	test.Dir, test.WaitDelay = filepath.Join(root, b.Package), time.Second
+	test.Env = append(os.Environ(), "TMPDIR="+dir) // for its traces
+	output, err := test.CombinedOutput()
+	if test.ProcessState == nil || ctx.Err() != nil {
+		return Finding{}, errors.Join(err, ctx.Err())
+	}
+	f := Finding{CPU: test.ProcessState.UserTime() + test.ProcessState.SystemTime()}
+	switch at := failure.FindIndex(output); {
+	case err == nil || limited.Err() != nil:
+	case at == nil:
+		return f, fmt.Errorf("bug %s: its test does not run: %w\n%s", b.Name, err, output)
+	default:
+		f.Found, f.Message = true, strings.TrimSpace(string(output[at[0]:]))
+		if m := failedSeed.FindStringSubmatch(f.Message); m != nil {
+			f.Seed = m[1]
+		}
+	}
+	return f, nil
+}
+
+// changes returns the files of the reference with the bug.
+func (b *Bug) changes(root string) (overlay.Files, error) {
+	var names []string
+	for _, e := range b.Edits {
+		names = append(names, e.File)
+	}
+	files, err := overlay.ReadFiles(root, names)
+	if err != nil {
+		return nil, err
+	}
+	return overlay.Apply(files, b.Edits)
+}
+
+func (b *Bug) build(ctx context.Context, root, program string) error {
+	changes, err := b.changes(root)
+	if err != nil {
+		return err
+	}
+	mounted, err := overlay.Mount(root, changes)
+	if err != nil {
+		return err
+	}
+	defer mounted.Close()
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", mounted.Flag(), "-o", program, b.Package)
+	build.Dir = root
+	if output, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w\n%s", b.Package, err, mounted.Origin(string(output)))
+	}
+	return nil
+}
