@@ -90,7 +90,9 @@ func (c *client) runTransaction() {
 		t.acknowledged = rolledBack
 	}
 	c.event("client %d ends %d: %s", c.id, t.startTS, orOK(nil, err))
-	_ = c.core.Finish(ctx)
+	if !c.chance(c.abandoned) {
+		_ = c.core.Finish(ctx)
+	}
 }
 
 // begin returns a new transaction, or nil if the scheduler fails.
@@ -187,10 +189,15 @@ func (c *client) collectGarbage() {
 	if err != nil {
 		return
 	}
-	if recent := c.history.transactions; len(recent) > 0 && c.chance(80) {
+	if recent := c.history.transactions; len(recent) > 0 && !c.waitsForOldest && c.chance(80) {
 		t := recent[len(recent)-1-c.random.IntN(min(len(recent), 3*c.Clients))]
 		corners := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
 		upTo = min(upTo, corners[c.random.IntN(len(corners))])
+	}
+	for _, other := range c.clients {
+		if c.waitsForOldest && other.core != nil {
+			upTo = min(upTo, other.core.TS)
+		}
 	}
 	if upTo <= c.safePoint {
 		return

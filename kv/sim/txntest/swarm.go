@@ -15,6 +15,7 @@ type swarm struct {
 	fallback     int // of prewrites: the store can't meet the limit of a fast commit
 
 	// Percentages of transactions.
+	abandoned   int // its client leaves the locks to others after the end
 	pessimistic int
 	insert      int // its puts demand that there is no value
 	checkOnly   int // it checks a key that it doesn't write
@@ -22,9 +23,10 @@ type swarm struct {
 	forced      int // its pessimistic locks pass newer versions
 	causal      int // its fast commit takes no new timestamp
 
-	faults     []func(*simulation) // one of them happens now and then
-	collects   bool                // there is a collector
-	readsAhead bool                // some reads are at timestamps of the future
+	faults         []func(*simulation) // one of them happens now and then
+	collects       bool                // there is a collector
+	waitsForOldest bool                // the safe point never passes a running transaction, as in TiDB
+	readsAhead     bool                // some reads are at timestamps of the future
 
 	// The physical part of timestamps advances in steps of this size. Within a step they are consecutive, so the timestamps that stores
 	// choose collide with those of the scheduler.
@@ -36,8 +38,9 @@ func newSwarm(random *rand.Rand) swarm {
 	fault, feature := func() int { return pick(0, 0, 3, 15) }, func() int { return pick(0, 0, 30, 80) }
 	w := swarm{
 		slow: pick(0, 3, 10, 25), lostRequest: fault(), lostResponse: pick(0, 5, 25), repeated: fault(), failed: fault(), fallback: fault(),
-		pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(),
-		collects: random.IntN(3) > 0, readsAhead: random.IntN(6) == 0, clockStepMillis: int64(pick(1, 2000)),
+		abandoned: feature(), pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(),
+		collects: random.IntN(3) > 0, waitsForOldest: random.IntN(2) == 0,
+		readsAhead: random.IntN(6) == 0, clockStepMillis: int64(pick(1, 2000)),
 	}
 	faults := []func(*simulation){(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore}
 	if w.readsAhead {
