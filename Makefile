@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race fuzz macos readme sim nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -98,6 +98,9 @@ readme: ## run the README's commands and its client code
 sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
 	$(GO) test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
 	$(if $(SCENARIO),,$(GO) test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest)
+
+transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000
+	$(GO) test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000)
 
 nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)

@@ -390,6 +390,19 @@ var storeBugs = []injectedBug{
 		anomalies: []string{"lost write", "lost update", "stale read"}}}, []string{"isolation"}},
 
 	{"the locks of dead clients stay", Options{Transactors: 4, Clients: 1}, faultyStore{client: &faultyClient{keeps: true}}, []string{"locks"}},
+
+	{"the safe point is not written", Options{Transactors: 2, CollectGarbage: true, Clients: 1, NoFaults: true},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return replace(effects, func(d store.WriteData) store.Effect {
+				part := new(engine.Batch)
+				for op := range d.Batch.Ops() {
+					if !op.RaisesSafePoint() {
+						part.Take(op)
+					}
+				}
+				return store.WriteData{Batch: part}
+			})
+		}}, []string{"safe-point"}},
 }
 
 // fromNextStore returns a message as if the peer on the next of five stores had sent it.
