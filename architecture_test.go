@@ -83,7 +83,7 @@ func (g graph) depth(folder string) (n int) {
 // draw returns the graph as stairs, each folder above those that it imports. A line runs down from each folder, and branches
 // off to each of its imports that no other import implies. Lines of this shape never cross a name.
 func (g graph) draw() string {
-	const stepX, stepY, boxWidth, boxHeight, margin = 19, 32, 116, 24, 12
+	const stepX, stepY, boxWidth, boxHeight, margin = 19, 32, 132, 24, 12
 	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int { return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b)) })
 	x := func(row int) int { return margin + row*stepX }
 	y := func(row int) int { return margin + row*stepY }

@@ -124,6 +124,7 @@ func conclusion(list []Comparison) string {
 	}
 	return b.String() + `
 Each line has a workload that suits it, so the gains don't add up. A dash means
-that no figure changed by 10%. All figures of one: make study NAME=pipelining
+that no measured figure moved that way by more than 10%. To see all figures:
+make study NAME=pipelining
 `
 }
