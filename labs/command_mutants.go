@@ -110,6 +110,9 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			return nil, err
 		}
 		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return !strings.HasPrefix(t.Name, c.tests) })
+		if len(s.Tests) == 0 {
+			return nil, fmt.Errorf("stage %s has no test whose name begins with %q", s.ID, c.tests)
+		}
 		if c.only != "" {
 			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
 				return e.Name != c.only && !strings.HasPrefix(e.Name, c.only+":") // a mechanical mutant's name begins with its function

@@ -48,22 +48,22 @@ const waitLimit = 8 * time.Second
 
 // harness is an engine under test, with a record of the calls.
 type harness struct {
-	t         *testing.T
+	t         testing.TB
 	rule      explain.Rule // broken by the next failure
 	dir       string
 	e         engine.Engine
 	steps     []string
 	snapshots int
-	notes     []string
+	iterators int
 }
 
 // open opens an engine in a new directory, and closes it at the end of the test.
-func open(t *testing.T, rule explain.Rule) *harness {
+func open(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	return openIn(t, rule, filepath.Join(t.TempDir(), "db"))
 }
 
-func openIn(t *testing.T, rule explain.Rule, dir string) *harness {
+func openIn(t testing.TB, rule explain.Rule, dir string) *harness {
 	t.Helper()
 	needEngine(t)
 	h := &harness{t: t, rule: rule, dir: dir}
@@ -123,12 +123,15 @@ func (h *harness) closeAtEnd(step string, closing func() error) {
 // step records a call.
 func (h *harness) step(format string, args ...any) {
 	h.steps = append(h.steps, fmt.Sprintf(format, args...))
+	if c, ok := h.t.(*explain.Case); ok {
+		c.Logf("%s", h.steps[len(h.steps)-1])
+	}
 }
 
 // fail ends the test: the last call broke the rule.
 func (h *harness) fail(want, got string, notes ...string) {
 	h.t.Helper()
-	h.rule.Broken(h.t, lastSteps(h.steps), want, got, append(notes, h.notes...)...)
+	h.rule.Broken(h.t, lastSteps(h.steps), want, got, notes...)
 }
 
 // lastSteps formats the last steps; earlier ones rarely matter.
@@ -209,11 +212,10 @@ func (h *harness) try(how engine.Durability, ops ...engine.Op) error {
 
 // snapshot is a snapshot under test.
 type snapshot struct {
-	h         *harness
-	name      string
-	s         engine.Snapshot
-	iterators int
-	closed    bool
+	h      *harness
+	name   string
+	s      engine.Snapshot
+	closed bool
 }
 
 // snapshot takes a snapshot. It is closed at the end of the test, if the test doesn't do it.
@@ -277,10 +279,13 @@ type iterator struct {
 // iterator opens an iterator. The caller closes it.
 func (v *snapshot) iterator(cf engine.CF, lower, upper string) *iterator {
 	v.h.t.Helper()
-	v.iterators++
-	w := &iterator{s: v, name: fmt.Sprintf("it%d", v.iterators)}
+	v.h.iterators++
+	w := &iterator{s: v, name: fmt.Sprintf("it%d", v.h.iterators)}
 	v.h.step("%s := %s.Iterator(%v, [%s, %s))", w.name, v.name, cf, bound(lower), bound(upper))
-	it, err := v.s.Iterator(cf, engine.IterOptions{Lower: []byte(lower), Upper: []byte(upper)})
+	opts := engine.IterOptions{Lower: []byte(lower), Upper: []byte(upper)}
+	it, err := v.s.Iterator(cf, opts)
+	clear(opts.Lower) // the engine has copied them
+	clear(opts.Upper)
 	if err != nil {
 		v.h.fail("an iterator", explain.Error(err))
 	}
@@ -327,8 +332,8 @@ func (w *iterator) wantPair(moved bool, key, value string) {
 // wantNoPair checks that the last move, which returned moved, ended on no pair, without an error.
 func (w *iterator) wantNoPair(moved bool) {
 	w.s.h.t.Helper()
-	if moved || w.it.Valid() || w.it.Key() != nil || w.it.Err() != nil {
-		w.s.h.fail("false, on no pair: Valid() false, Key() nil, Err() nil", w.describe(moved))
+	if moved || w.it.Valid() || w.it.Key() != nil || w.it.Value() != nil || w.it.Err() != nil {
+		w.s.h.fail("false, on no pair: Valid() false, Key() and Value() nil, Err() nil", w.describe(moved))
 	}
 }
 

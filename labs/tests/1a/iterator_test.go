@@ -4,7 +4,6 @@ package stage1a_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -224,75 +223,4 @@ func TestIteratorsAreIndependent(t *testing.T) {
 	lock.close()
 	write.wantPair(write.prev(), "a", "w")
 	write.close()
-}
-
-// TestRandomIteratorMoves compares random moves with the same moves on a sorted list.
-func TestRandomIteratorMoves(t *testing.T) {
-	for _, seed := range explain.Seeds(4) {
-		rng := rand.New(rand.NewPCG(seed, 1))
-		h := open(t, iteratorPosition)
-		h.notes = []string{explain.Replay(t, "1a", seed)}
-		h.steps = nil
-		m := newModel()
-		for range 40 {
-			op := put(engine.CFs[rng.IntN(3)], randomKey(rng), fmt.Sprint(rng.IntN(100)))
-			if rng.IntN(4) == 0 {
-				op.Kind, op.Value = engine.OpDelete, nil
-			}
-			h.write(op)
-			m.apply(op)
-		}
-		s := h.snapshot()
-		for range 12 {
-			cf := engine.CFs[rng.IntN(3)]
-			lower, upper := randomBound(rng), randomBound(rng)
-			list := m.pairs(cf, lower, upper)
-			h.steps = []string{fmt.Sprintf("%v holds %s", cf, pairs(m.pairs(cf, "", ""), 3))}
-			w := s.iterator(cf, lower, upper)
-			at := -1 // index in list; -1 and len(list) are the two ends
-			unpositioned := true
-			for range 25 {
-				var moved bool
-				switch k := randomKey(rng); rng.IntN(8) {
-				case 0:
-					moved, at = w.first(), 0
-				case 1:
-					moved, at = w.last(), len(list)-1
-				case 2:
-					moved = w.seekGE(k)
-					at = 0
-					for at < len(list) && list[at].k < k {
-						at++
-					}
-				case 3:
-					moved = w.seekLT(k)
-					at = len(list) - 1
-					for at >= 0 && list[at].k >= k {
-						at--
-					}
-				case 4, 5:
-					moved = w.next()
-					at = min(at+1, len(list))
-				default:
-					moved = w.prev()
-					if unpositioned {
-						at = len(list)
-					}
-					at = max(at-1, -1)
-				}
-				unpositioned = false
-				if len(list) == 0 || at < 0 || at >= len(list) {
-					w.wantNoPair(moved)
-					if len(list) == 0 {
-						break // an empty range has only one position
-					}
-				} else {
-					w.wantPair(moved, list[at].k, list[at].v)
-				}
-			}
-			w.close()
-		}
-		s.close()
-		h.close()
-	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // needEngine skips a test if the engine can't be built. A skipped test earns no points.
-func needEngine(t *testing.T) {
+func needEngine(t testing.TB) {
 	t.Helper()
 	if !badger.Built {
 		t.Skip("badger needs a C compiler: install one and build with CGO_ENABLED=1")

@@ -61,22 +61,23 @@ const testTimeout = 4 * time.Second
 
 // harness is a service under test, with a record of the calls.
 type harness struct {
-	t           *testing.T
+	t           testing.TB
 	rule        explain.Rule // the rule that the next failure reports as broken
 	store       *spy
 	sweep       func(context.Context, *kvrpcpb.Context) (int, error) // deletes expired pairs
 	kv          tikvpb.TikvClient
-	clockOffset atomic.Int64 // seconds by which the clock of the service is ahead
+	clockOffset atomic.Int64 // seconds by which the clock of the service has moved
 	steps       []string
-	notes       []string
 }
 
 // newHarness starts the service with an empty storage, and connects to it by gRPC within the process.
-func newHarness(t *testing.T, rule explain.Rule) *harness {
+func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{t: t, rule: rule, store: newSpy()}
 	lis := bufconn.Listen(1 << 20)
-	service := newService(h.store, func() time.Time { return time.Now().Add(time.Duration(h.clockOffset.Load()) * time.Second) })
+	service := newService(h.store, func() time.Time {
+		return time.Unix(1_800_000_000, 0).Add(time.Duration(h.clockOffset.Load()) * time.Second)
+	})
 	h.sweep = service.SweepExpired
 	g := grpc.NewServer(service.GRPCOptions()...)
 	service.Register(g)
@@ -109,7 +110,7 @@ func (h *harness) fail(want, got string, notes ...string) {
 	if strings.Contains(got, `"?`) && !strings.Contains(want, `"?`) {
 		notes = append(notes, "? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
 	}
-	h.rule.Broken(h.t, strings.Join(steps, "\n"), want, got, append(notes, h.notes...)...)
+	h.rule.Broken(h.t, strings.Join(steps, "\n"), want, got, notes...)
 }
 
 // failure is the error of a request: a region error or a text in the response, or a gRPC status. Most tests accept any of them.
@@ -263,13 +264,13 @@ func bytesOf(keys []string) (list [][]byte) {
 }
 
 func (h *harness) tryBatchDelete(cf string, keys ...string) failure {
-	h.step("RawBatchDelete(%s%q)", inCF(cf), keys)
+	h.step("RawBatchDelete(%s%.20q)", inCF(cf), keys)
 	r, err := h.kv.RawBatchDelete(h.ctx(), &kvrpcpb.RawBatchDeleteRequest{Cf: cf, Keys: bytesOf(keys)})
 	return failureOf(r, err)
 }
 
 func (h *harness) batchGet(cf string, keys ...string) ([]pair, failure) {
-	h.step("RawBatchGet(%s%q)", inCF(cf), keys)
+	h.step("RawBatchGet(%s%.20q)", inCF(cf), keys)
 	r, err := h.kv.RawBatchGet(h.ctx(), &kvrpcpb.RawBatchGetRequest{Cf: cf, Keys: bytesOf(keys)})
 	return plain(r.GetPairs()), failureOf(r, err)
 }
@@ -375,7 +376,7 @@ func (s swap) String() string {
 	if s.absent {
 		expect = "missing"
 	}
-	return fmt.Sprintf("RawCompareAndSwap(%s: if %s then %s)", q(s.key), expect, q(s.value))
+	return fmt.Sprintf("RawCompareAndSwap(%s: if %s then %s, ttl %d)", q(s.key), expect, q(s.value), s.ttl)
 }
 
 func (s swap) request() *kvrpcpb.RawCASRequest {

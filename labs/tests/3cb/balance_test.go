@@ -2,15 +2,12 @@ package stage3cb_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"tinykv/kv/region"
-	"tinykv/labs/tests/explain"
 	"tinykv/scheduler/balance"
-	"tinykv/scheduler/cluster"
 )
 
 func TestMissingReplicasAreAdded(t *testing.T) {
@@ -298,63 +295,6 @@ func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 	h.Drain(2)
 	h.Pass(5 * time.Second)
 	h.require(settled, h.Moves > 0, "replicas leave a drained store at once", "no moves")
-}
-
-// TestRandomClustersConverge changes random clusters, also while replicas are moving, and expects each cluster to converge to a
-// correct placement.
-func TestRandomClustersConverge(t *testing.T) {
-	for _, seed := range explain.Seeds(25) {
-		opts := balance.Options{LocationLabels: []string{"zone"}, DownAfter: time.Minute}
-		h := newHarness(t, seed, opts)
-		h.Notes = []string{explain.Replay(t, "3cb", seed)}
-		h.runRandomChanges(h.Random)
-		h.Pass(opts.DownAfter + time.Minute)
-		h.Settle()
-		h.requireReplicas(3)
-		zones := map[string]bool{}
-		for _, info := range h.View.Stores() {
-			if info.Store.State == cluster.Up && !h.Dead[info.Store.ID] {
-				zones[info.Store.Labels[0].Value] = true
-			}
-		}
-		h.requireZones(min(3, len(zones)))
-	}
-}
-
-func (h harness) runRandomChanges(random *rand.Rand) {
-	zones := []string{"a", "b", "c", "d"}[:1+random.IntN(4)]
-	join := func() { h.Join(zones[random.IntN(len(zones))], uint64(1+random.IntN(2))<<40) }
-	for range 5 + random.IntN(8) {
-		join()
-	}
-	h.AddRegions(20+random.IntN(100), 1+random.IntN(4))
-	for range 4 {
-		for range random.IntN(30) {
-			h.Step()
-		}
-		switch victim := uint64(1 + random.IntN(5)); random.IntN(3) {
-		case 0:
-			join()
-		case 1:
-			if len(h.Dead) == 0 && h.survives(victim) {
-				h.Kill(victim)
-			}
-		case 2:
-			if len(h.View.Stores()) > 7 {
-				h.Drain(victim)
-			}
-		}
-	}
-}
-
-// survives reports whether each region keeps a majority without a store.
-func (h harness) survives(store uint64) bool {
-	for _, r := range h.Regions() {
-		if _, has := r.Region.PeerOn(store); has && len(r.Region.Peers)-len(r.Learners) < 3 {
-			return false
-		}
-	}
-	return true
 }
 
 func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {

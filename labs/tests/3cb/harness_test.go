@@ -42,7 +42,7 @@ type harness struct {
 }
 
 // newHarness returns a cluster with stores in the given zones.
-func newHarness(t *testing.T, seed uint64, opts balance.Options, zones ...string) harness {
+func newHarness(t testing.TB, seed uint64, opts balance.Options, zones ...string) harness {
 	t.Helper()
 	h := &explain.History{T: t}
 	return harness{balancetest.New(reporter{h}, seed, opts, zones...), h}

@@ -7,6 +7,8 @@ package stage4a_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"strconv"
+	"strings"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -48,7 +50,7 @@ type harness struct {
 	reader *mvcc.Reader  // of everything that was stored before the first read
 }
 
-func newHarness(t *testing.T, rule explain.Rule) *harness {
+func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	if err != nil {
@@ -69,7 +71,7 @@ func (h *harness) store(add func(*engine.Batch)) {
 // write stores a write record.
 func (h *harness) write(key string, commitTS uint64, w mvcc.Write) {
 	h.T.Helper()
-	text := fmt.Sprintf("%s@%d: %v, started at %d", key, commitTS, w.Kind, w.StartTS)
+	text := fmt.Sprintf("%s@%d: %v, started at %d", name(key), commitTS, w.Kind, w.StartTS)
 	if w.ShortValue != nil {
 		text += fmt.Sprintf(", value %q", w.ShortValue)
 	}
@@ -136,4 +138,12 @@ func describe(value []byte, found bool, err error) string {
 		return explain.Error(err)
 	}
 	return fmt.Sprintf("the value %s, found %v", explain.Bytes(value), found)
+}
+
+// name returns a key as it is if it has only letters, and quoted otherwise.
+func name(key string) string {
+	if key == "" || strings.Trim(key, "abcdefghijklmnopqrstuvwxyz") != "" {
+		return strconv.Quote(key)
+	}
+	return key
 }

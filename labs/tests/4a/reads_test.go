@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -226,61 +225,4 @@ func TestValuesAreCopies(t *testing.T) {
 	h.Must("Get", err)
 	h.requireValue("b", 20, []byte("of b"))
 	h.Check(string(value) == "of a", "value stays the same", "%q", value)
-}
-
-// TestRandomHistoriesMatchAModel compares reads at all timestamps with a list of changes.
-func TestRandomHistoriesMatchAModel(t *testing.T) {
-	for _, seed := range explain.Seeds(20) {
-		random := rand.New(rand.NewPCG(seed, 4))
-		h := newHarness(t, asOf)
-		h.Notes = []string{explain.Replay(t, "4a", seed)}
-		keys := []string{"k", "k\x00", "kkkkkkkk", "kkkkkkkkk"}
-		model := map[string][]string{} // by key: the value at each timestamp, "" for none
-		for _, key := range keys {
-			model[key] = h.randomHistory(random, key)
-		}
-		for _, key := range keys {
-			for ts, want := range model[key] {
-				steps := h.Steps()
-				if want == "" {
-					h.requireValue(key, uint64(ts), nil)
-				} else {
-					h.requireValue(key, uint64(ts), []byte(want))
-				}
-				h.ForgetSteps(steps)
-			}
-		}
-	}
-}
-
-// randomHistory stores records of a key and returns its value at each timestamp.
-func (h *harness) randomHistory(random *rand.Rand, key string) []string {
-	h.T.Helper()
-	values, last := []string{""}, mvcc.LastChange{Records: 1}
-	for range 12 {
-		start := uint64(len(values))
-		commit := start + uint64(random.IntN(3))
-		for uint64(len(values)) < commit {
-			values = append(values, values[len(values)-1])
-		}
-		value := values[len(values)-1]
-		switch random.IntN(5) {
-		case 0, 1:
-			value = fmt.Sprintf("%d", start)
-			h.put(key, start, commit, value)
-			last = mvcc.LastChange{CommitTS: commit, Records: 1}
-		case 2:
-			value = ""
-			h.remove(key, start, commit)
-			last = mvcc.LastChange{CommitTS: commit, Records: 1}
-		default:
-			w := mvcc.Write{Kind: mvcc.KindLock, StartTS: start}
-			if random.IntN(2) == 0 {
-				w.LastChange = last
-			}
-			h.write(key, commit, w)
-		}
-		values = append(values, value)
-	}
-	return values
 }

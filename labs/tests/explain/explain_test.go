@@ -37,29 +37,6 @@ func TestBytesTellsNilFromEmptyAndShortens(t *testing.T) {
 	}
 }
 
-func TestShrinkKeepsOnlyWhatIsNeeded(t *testing.T) {
-	var steps []int
-	for i := range 100 {
-		steps = append(steps, i)
-	}
-	calls := 0
-	got := Shrink(steps, 500, func(s []int) bool {
-		calls++
-		return slices.Contains(s, 7) && slices.Contains(s, 93)
-	})
-	if !slices.Equal(got, []int{7, 93}) || calls > 500 {
-		t.Fatalf("got %v after %d calls", got, calls)
-	}
-}
-
-func TestShrinkStopsAtItsBudget(t *testing.T) {
-	calls := 0
-	Shrink(make([]int, 1000), 9, func([]int) bool { calls++; return false })
-	if calls != 9 {
-		t.Fatalf("%d calls, want 9", calls)
-	}
-}
-
 func TestSeedsObeyTheFlags(t *testing.T) {
 	defer func() { flag.Set("seed", "0"); flag.Set("seeds", "0") }()
 	for _, c := range []struct {

@@ -35,7 +35,9 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if !c.fails(test) {
 			continue
 		}
-		c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
+		if !strings.Contains(fmt.Sprint(c.panicked), "is not implemented") { // the panic of a stub says all
+			c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
+		}
 		if c.failure == "" {
 			// The panic is not recovered this time, so that it has the stack trace of the smallest case.
 			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)), t, stage, seed))
@@ -56,14 +58,14 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 	return strings.Join(lines, "\n") + "\n    " + strings.Replace(Replay(t, stage, seed), " ", "   ", 1)
 }
 
-// Case is one run of a generated test. It is a testing.TB on which any failure ends the case, and logs are dropped.
+// Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
 type Case struct {
 	testing.TB
 	rng   *rand.Rand // nil in a replay
 	given []choices  // what a replay has left; given[0] belongs to the last element of made
 	made  []choices
 
-	logged   []string // the steps of all histories, for the report of a panic
+	logged   []string // for the report of a panic
 	cleanups []func()
 	failure  string
 	panicked any
@@ -224,8 +226,10 @@ func (c *Case) Helper() {}
 // Log does nothing.
 func (c *Case) Log(...any) {}
 
-// Logf does nothing.
-func (c *Case) Logf(string, ...any) {}
+// Logf records a step for the report of a panic. History.Logf calls it.
+func (c *Case) Logf(format string, args ...any) {
+	c.logged = append(c.logged, fmt.Sprintf(format, args...))
+}
 
 // Cleanup registers a function that runs when the case ends.
 func (c *Case) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }

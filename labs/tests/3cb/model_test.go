@@ -1,0 +1,308 @@
+// What the contracts demand of an operator. Balancers may differ in how they weigh loads, so only a clear difference counts.
+
+package stage3cb_test
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+)
+
+// clearly is the factor between two loads, or two numbers of leaders, that every balancer must notice.
+const clearly = 1.1
+
+// model is a cluster under test, and what its stores will be when the running operators are done.
+type model struct {
+	harness
+	opts   balance.Options
+	paused bool
+	stores map[uint64]*store
+}
+
+type store struct {
+	id                      uint64
+	location                []string
+	bytes, capacity         float64
+	leaders, adding         int
+	responds, lost, accepts bool
+}
+
+func (s *store) load() float64 { return s.bytes / s.capacity }
+
+func (s *store) String() string {
+	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leads %d, receives %d%s", s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30),
+		s.leaders, s.adding, cmp.Or(when(s.lost, ", lost"), when(!s.responds, ", silent"), when(!s.accepts, ", busy")))
+}
+
+func when(ok bool, text string) string {
+	if ok {
+		return text
+	}
+	return ""
+}
+
+func describe(r cluster.RegionInfo) string {
+	var peers []string
+	for _, p := range r.Region.Peers {
+		peers = append(peers, fmt.Sprint(p.StoreID)+when(p == r.Leader, " (leader)")+when(slices.Contains(r.Learners, p.ID), " (learner)")+
+			when(slices.Contains(r.Pending, p.ID), " (pending)")+when(slices.Contains(r.Down, p.ID), " (down)"))
+	}
+	return fmt.Sprintf("region of %d MiB on the stores %s%s", r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
+}
+
+// cost is the size of a replica, with what the balancer adds for an empty one.
+func cost(r cluster.RegionInfo) float64 { return float64(r.ApproximateSize + 1<<20) }
+
+func (m *model) survey() {
+	m.stores = map[uint64]*store{}
+	for _, info := range m.View.Stores() {
+		silence, isUp := m.Now-info.LastMillis, info.Store.State == cluster.Up
+		s := &store{id: info.Store.ID, capacity: float64(info.Stats.Capacity), bytes: float64(info.Load.Bytes + int64(info.Load.Replicas)<<20),
+			leaders: info.Load.Leaders, responds: silence < 20_000, lost: !isUp || silence >= m.opts.DownAfter.Milliseconds()}
+		s.accepts = isUp && s.responds && !info.Stats.Busy
+		for i := range m.opts.LocationLabels {
+			s.location = append(s.location, info.Store.Labels[i].Value)
+		}
+		m.stores[s.id] = s
+	}
+}
+
+// plan changes the stores as an operator will.
+func (m *model) plan(o balance.Operator) {
+	r, _ := m.View.RegionByID(o.RegionID)
+	for _, step := range o.Steps {
+		s := m.stores[step.Store]
+		switch _, has := r.Region.PeerOn(s.id); {
+		case step.Kind == balance.AddLearner:
+			if s.adding++; !has {
+				s.bytes += cost(r)
+			}
+		case step.Kind == balance.Remove && has:
+			s.bytes -= cost(r)
+		case step.Kind == balance.TransferLeader:
+			m.stores[r.Leader.StoreID].leaders--
+			s.leaders++
+		}
+	}
+}
+
+// patrol runs a patrol and checks its operators. With thorough it also checks the regions that get none.
+func (m *model) patrol(thorough bool) {
+	started := m.Balancer.Patrol(m.View, m.Now)
+	if len(started) == 0 && !thorough {
+		return
+	}
+	m.survey()
+	running := m.Balancer.Operators()
+	for _, o := range running {
+		if !slices.ContainsFunc(started, func(s balance.Operator) bool { return s.RegionID == o.RegionID }) {
+			m.plan(o)
+		}
+	}
+	for _, o := range started {
+		m.placement(o.RegionID).checkOperator(o.Steps)
+		m.plan(o)
+	}
+	if !thorough || slices.ContainsFunc(slices.Collect(maps.Values(m.stores)), func(s *store) bool { return s.adding >= m.opts.AddLimit }) {
+		return // a region may wait for a store that is at its limit
+	}
+	for _, r := range m.Regions() {
+		if _, has := m.Balancer.Operator(r.Region.ID); !has {
+			m.placement(r.Region.ID).checkNoNeed(len(running) == 0)
+		}
+	}
+}
+
+// placement is a region, and the stores by what they can do for it.
+type placement struct {
+	*model
+	r                                 cluster.RegionInfo
+	leader                            *store
+	peers, learners, canLead, targets []*store
+	missing                           bool // it lacks a replica
+	got                               []balance.Step
+}
+
+func (m *model) placement(id uint64) *placement {
+	r, _ := m.View.RegionByID(id)
+	p := &placement{model: m, r: r, leader: m.stores[r.Leader.StoreID]}
+	possible := len(r.Region.Peers)
+	for _, id := range slices.Sorted(maps.Keys(m.stores)) {
+		s := m.stores[id]
+		switch peer, has := r.Region.PeerOn(id); {
+		case has && slices.Contains(r.Learners, peer.ID):
+			p.learners = append(p.learners, s)
+		case has:
+			p.peers = append(p.peers, s)
+			if s != p.leader && s.responds && !s.lost && !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID) {
+				p.canLead = append(p.canLead, s)
+			}
+		case s.accepts:
+			if possible++; s.adding < m.opts.AddLimit {
+				p.targets = append(p.targets, s)
+			}
+		}
+	}
+	p.missing = len(p.peers) < (min(possible, m.opts.Replicas)-1)|1 // the greatest odd number that is possible
+	return p
+}
+
+// forbid fails the test if broken is set. want has a verb for each store.
+func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores ...*store) {
+	if !broken {
+		return
+	}
+	var ids []any
+	for _, s := range stores {
+		ids = append(ids, s.id)
+	}
+	p.Logf("a patrol finds a %s", describe(p.r))
+	for _, id := range slices.Sorted(maps.Keys(p.stores)) {
+		p.Logf("  %v", p.stores[id])
+	}
+	got := "no operator"
+	if p.got != nil {
+		got = fmt.Sprintf("%q", p.got)
+	}
+	p.require(rule, false, fmt.Sprintf(want, ids...), "%s", got)
+}
+
+// crowding counts the replicas in the zone of s, each as 100, and those in its rack. It leaves out one replica, and lost ones.
+func (p *placement) crowding(s, without *store) (n int) {
+	for _, other := range p.peers {
+		for i := 0; i < len(s.location) && other != without && !other.lost && s.location[i] == other.location[i]; i++ {
+			n += []int{100, 1}[i]
+		}
+	}
+	return n
+}
+
+// move is what the move of a replica would achieve.
+type move struct {
+	from, to *store
+	apart    int     // by how much its crowding falls
+	ratio    float64 // of the loads of from and to afterwards
+}
+
+func (p *placement) move(from, to *store) move {
+	return move{from, to, p.crowding(from, from) - p.crowding(to, from), (from.bytes - cost(p.r)) / from.capacity / ((to.bytes + cost(p.r)) / to.capacity)}
+}
+
+// useful reports whether a move improves the placement, if loads count from the given ratio on.
+func (v move) useful(ratio float64) bool {
+	return v.from.lost || v.apart > 0 || v.apart == 0 && v.from.responds && v.ratio > ratio
+}
+
+// usefulMoves returns the moves that every balancer must consider.
+func (p *placement) usefulMoves() (moves []move) {
+	for _, from := range p.peers {
+		for _, to := range p.targets {
+			if v := p.move(from, to); v.useful(clearly) {
+				moves = append(moves, v)
+			}
+		}
+	}
+	return moves
+}
+
+func (p *placement) checkOperator(steps []balance.Step) {
+	p.got = steps
+	var by [balance.Merge + 1]*store
+	for i, step := range steps {
+		p.forbid(safe, i > 0 && step.Kind <= steps[i-1].Kind, "the steps in the order: add, promote, transfer, remove")
+		by[step.Kind] = p.stores[step.Store]
+	}
+	to, next, from := by[balance.Promote], by[balance.TransferLeader], by[balance.Remove]
+	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
+	p.forbid(complete, by[balance.AddLearner] != nil && by[balance.AddLearner] != to, "the new learner is promoted")
+	if len(p.learners) > 0 {
+		s := cmp.Or(to, from)
+		p.forbid(complete, !slices.Contains(p.learners, s) || s.lost != (s == from) || to != nil && from != nil || next != nil,
+			"a learner is promoted, or removed if its store is lost")
+		return
+	}
+	if to != nil {
+		p.forbid(limited, to.adding >= p.opts.AddLimit, "no further replica for store %d", to)
+		p.forbid(complete, !slices.Contains(p.targets, to), "a new replica goes to a store that accepts replicas and has none of this region")
+		p.canLead = append(p.canLead, to)
+	}
+	p.forbid(safe, from != nil && (!slices.Contains(p.peers, from) || (from == p.leader) != (next != nil)),
+		"a replica is removed where there is one, after a transfer if and only if it leads")
+	p.forbid(safe, next != nil && !slices.Contains(p.canLead, next), "the next leader responds, has the data, and is on no lost store")
+	for _, s := range p.canLead {
+		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders), "store %d leads next: it leads fewer regions", s)
+	}
+	p.forbid(settled, p.paused && (to == nil || from != nil && !from.lost), "only a missing or lost replica is replaced while a region isn't settled")
+	switch {
+	case len(p.peers) > p.opts.Replicas:
+		p.forbid(complete, from == nil || to != nil, "an extra replica is removed")
+		p.checkRemoval(from)
+	case p.missing:
+		p.forbid(complete, to == nil || from != nil || next != nil, "a missing replica is added, or nothing happens if no store can take it")
+		p.checkTarget(to)
+	case to != nil || from != nil:
+		p.forbid(complete, to == nil || from == nil, "the number of replicas stays")
+		p.checkMove(p.move(from, to))
+	default:
+		p.forbid(rests, p.leader.leaders-1 < next.leaders+1, "no transfer after which the new store leads more regions than the old one")
+	}
+}
+
+func (p *placement) checkRemoval(from *store) {
+	for _, s := range p.peers {
+		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
+		if more := p.crowding(s, s) - p.crowding(from, from); !from.lost {
+			p.forbid(apart, more > 0, "the replica on store %d is removed: it shares more of its location", s)
+			p.forbid(even, more == 0 && s.load() > from.load()*clearly, "the replica on store %d is removed: that store is fuller", s)
+		}
+	}
+}
+
+func (p *placement) checkTarget(to *store) {
+	for _, s := range p.targets {
+		less := p.crowding(to, nil) - p.crowding(s, nil)
+		p.forbid(apart, less > 0, "store %d gets the replica: it shares less of its location", s)
+		p.forbid(even, less == 0 && s.adding <= to.adding && s.load()*clearly < to.load(), "store %d gets the replica: it is emptier", s)
+	}
+}
+
+func (p *placement) checkMove(got move) {
+	p.forbid(apart, !got.useful(1) && got.apart < 0, "no move that brings replicas closer together")
+	p.forbid(rests, !got.useful(1), "a move for balance leaves a store that responds, and that stays the fuller one")
+	for _, v := range p.usefulMoves() {
+		p.forbid(complete, v.from.lost && !got.from.lost, "the replica on the lost store %d moves first", v.from)
+		if v.from.lost == got.from.lost {
+			p.forbid(apart, v.apart > got.apart, "a move from store %d to store %d: it separates the replicas better", v.from, v.to)
+			gain := v.from.load() - v.to.load() - got.from.load() + got.to.load()
+			p.forbid(even, v.apart == got.apart && gain > (clearly-1)*max(v.from.load(), got.to.load()),
+				"a move from store %d to store %d: their loads differ more", v.from, v.to)
+		}
+	}
+}
+
+// checkNoNeed checks a region that got no operator. Loads count only at rest, since each operator changes them.
+func (p *placement) checkNoNeed(atRest bool) {
+	if p.r.Term == 0 || !p.leader.responds {
+		return
+	}
+	p.forbid(complete, len(p.learners) > 0, "a learner is promoted, or removed if its store is lost")
+	if len(p.peers) > p.opts.Replicas {
+		p.forbid(complete, !p.paused && len(p.canLead) > 0, "an extra replica is removed")
+		return
+	}
+	p.forbid(complete, p.missing, "a missing replica is added")
+	for _, v := range p.usefulMoves() {
+		p.forbid(complete, v.from.lost, "the replica on the lost store %d moves", v.from)
+		p.forbid(apart, !p.paused && v.apart > 0, "a move such as from store %d to store %d, which separates the replicas", v.from, v.to)
+		p.forbid(even, !p.paused && atRest, "a move such as from store %d to the emptier store %d", v.from, v.to)
+	}
+	for _, s := range p.canLead {
+		p.forbid(even, !p.paused && atRest && float64(p.leader.leaders-1) > float64(s.leaders+1)*clearly, "store %d gets the leadership", s)
+	}
+}

@@ -1,0 +1,280 @@
+// Generated keys and histories.
+
+package stage4a_test
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/mvcc/memcomparable"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/spy"
+)
+
+// pieces make keys that end at any place of a group, and contain the bytes of the encoding.
+var pieces = []string{"a", "\x00", "\xff", "\xf7", "\xfe", "é", "abcdefg", "\x00\x00\x00\x00\x00\x00\x00\x00", strings.Repeat("long", 64)}
+
+func TestGeneratedKeys(t *testing.T) {
+	explain.Generate(t, "4a", 300, func(c *explain.Case) {
+		h := &explain.History{T: c}
+		var key, last string
+		var lastTS uint64
+		for range c.Steps(10) {
+			h.ForgetSteps(0)
+			ts := explain.Pick[uint64](c, 1, 0, 255, 256, 1<<32, 1<<63, math.MaxUint64)
+			checkEncoding(c, h, key)
+			checkOrder(h, key, ts, last, lastTS)
+			last, lastTS = key, ts
+			key = key[:len(key)-c.IntN(min(len(key), 2)+1)] + explain.Pick(c, pieces...)
+		}
+	})
+}
+
+func checkEncoding(c *explain.Case, h *explain.History, key string) {
+	h.Logf("Encode(%s)", explain.Bytes([]byte(key)))
+	input := explain.Input(key)
+	unchanged := h.Unchanged("the buffer with the key", input)
+	encoded := memcomparable.Encode(input)
+	h.Rule = sorted
+	h.Check(len(encoded) == len(key)/8*9+9 && int(encoded[len(encoded)-1]) == 0xf7+len(key)%8,
+		"nine bytes for each group, and a last marker that counts the padding", "%x", encoded)
+	rest := explain.Pick(c, "", "\x00", "\xff", "12345678\xff", "\x00\x00\x00\x00\x00\x00\x00\x00\xf7")
+	stored := string(encoded) + rest
+	clear(encoded) // the caller may do that
+	h.Rule = copies
+	unchanged()
+
+	decode := func(text string) (key, rest string, err error) {
+		h.Logf("Decode(%x)", text)
+		input := explain.Input(text)
+		unchanged := h.Unchanged("the buffer with the encoding", input)
+		k, r, err := memcomparable.Decode(input)
+		key, rest, h.Rule = string(k), string(r), copies
+		clear(k)
+		unchanged()
+		h.Rule = decoded
+		return key, rest, err
+	}
+	k, r, err := decode(stored)
+	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("the key %q and the rest %q", key, rest), "%q and %q, %s", k, r, explain.Error(err))
+	at := len(stored) - 1 - c.IntN(min(len(stored), 30))
+	stored = stored[:at] + explain.Pick(c, "", "\x00", "\x01", "\x80", "\xf6", "\xf7", "\xfa", "\xfe", "\xff") + explain.Pick(c, stored[at+1:], "")
+	k, r, err = decode(stored)
+	h.Check(errors.Is(err, memcomparable.ErrInvalid) || err == nil && string(memcomparable.Encode([]byte(k)))+r == stored,
+		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r, explain.Error(err))
+}
+
+func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) {
+	h.Logf("NewKey(%q).At(%d); NewKey(%q).At(%d)", a, aTS, b, bTS)
+	key := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(a)))))
+	h.Rule = copies
+	unchanged := h.Unchanged("the buffer with the key", key)
+	first, second := key.At(aTS), mvcc.NewKey([]byte(b)).At(bTS)
+	unchanged()
+	h.Rule = newestFirst
+	want := cmp.Or(strings.Compare(a, b), cmp.Compare(bTS, aTS))
+	h.Check(bytes.Compare(first, second) == want, fmt.Sprint("bytes.Compare returns ", want), "%x and %x", first, second)
+	h.Check(fmt.Sprintf("%x", first) == fmt.Sprintf("%x%016x", key, ^aTS), "the encoded key and the inverted timestamp", "%x", first)
+	back, ok := mvcc.KeyOf(engine.Write, first)
+	h.Check(ok && bytes.Equal(back, key), fmt.Sprintf("KeyOf returns %x", key), "%x, %v", back, ok)
+	n := len(a) % 12
+	h.Logf("KeyOf(the first %d bytes of the first one)", n)
+	_, ok = mvcc.KeyOf(engine.Write, first[:n])
+	h.Rule = reported
+	h.Check(ok == (n > 8), "true if and only if that is longer than a timestamp", "%v", ok)
+}
+
+// record is a write record of the model.
+type record struct {
+	mvcc.Version
+	value   []byte // of a put
+	damaged bool
+}
+
+func (r record) changes() bool { return r.Kind == mvcc.KindPut || r.Kind == mvcc.KindDelete }
+
+// Transactions overlap in time, and their timestamps are next to each other. One reader makes all reads, in any order.
+func TestGeneratedHistories(t *testing.T) {
+	explain.Generate(t, "4a", 400, func(c *explain.Case) {
+		h := newHarness(c, asOf)
+		keys := explain.Pick(c, []string{"a", "b", "c"}, []string{"", "\x00", "\xff"}, []string{"abcdefgh", "abcdefg", "abcdefgh\x00"})
+		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
+		model := map[string][]record{} // the newest first
+		for range c.Steps(c.IntN(12)) {
+			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
+			model[key] = h.addRecords(c, key, model[key], first)
+		}
+		var kept, want []byte // the last value that Get has returned
+		for range c.Steps(30) {
+			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
+			near := []uint64{first, math.MaxUint64 - 1, 1}
+			for _, r := range model[key] {
+				near = append(near, r.CommitTS, r.StartTS)
+			}
+			value := h.checkRead(c, key, model[key], explain.Pick(c, near...)+explain.Pick[uint64](c, 1, 1, 0, 2)-1)
+			h.Rule = copies
+			h.Check(bytes.Equal(kept, want), "the value of the previous read stays "+explain.Bytes(want), "%s", explain.Bytes(kept))
+			clear(kept) // the caller may do that
+			kept, want = value, slices.Clone(value)
+		}
+		h.read()
+		h.reader.Close()
+		h.Rule = cheap
+		h.Check(h.disk.Open == 0, "Reader.Close closes all iterators", "%d are open", h.disk.Open)
+	})
+}
+
+// addRecords stores a record above those that the key has, or a run of similar ones.
+func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
+	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock, mvcc.KindRollback)
+	gap, age, hint := explain.Pick[uint64](c, 1, 1, 2, 5), explain.Pick[uint64](c, 1, 2, 4, 9), c.IntN(8)
+	size, overlapped, damaged := explain.Pick(c, 1, 0, 300), c.OneIn(5), c.OneIn(40)
+	count, steps := 1+c.IntN(8)/7*14, h.Steps()
+	for i := range count {
+		r := record{Version: mvcc.Version{CommitTS: first + gap, Write: mvcc.Write{Kind: kind}}, damaged: damaged}
+		if len(records) > 0 {
+			r.CommitTS = records[0].CommitTS + gap
+		}
+		if r.StartTS = r.CommitTS; kind != mvcc.KindRollback {
+			r.StartTS, r.OverlappedRollback = r.CommitTS-min(age, r.CommitTS-1), overlapped
+			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) { // a transaction ends once
+				r.StartTS++
+				r.CommitTS = max(r.CommitTS, r.StartTS+1)
+			}
+		}
+		switch {
+		case kind == mvcc.KindPut && size > mvcc.MaxShortValue:
+			r.value = fmt.Appendf(nil, "%-*d", size, r.StartTS)
+			h.store(func(b *engine.Batch) { mvcc.PutValue(b, mvcc.NewKey([]byte(key)), r.StartTS, slices.Clone(r.value)) })
+		case kind == mvcc.KindPut:
+			r.value = []byte(strings.Repeat(fmt.Sprint("v", len(records)), size))
+			r.ShortValue = r.value
+		case r.changes() || hint < 3:
+		case hint < 7:
+			r.LastChange.Records = uint64(hint - 2) // an estimate
+			if at := slices.IndexFunc(records, record.changes); at >= 0 {
+				r.LastChange.CommitTS = records[at].CommitTS
+			}
+		default:
+			r.LastChange = mvcc.LastChange{CommitTS: r.CommitTS + age - 1, Records: 1} // counts as unknown
+		}
+		if h.write(key, r.CommitTS, r.Write); damaged {
+			h.Logf("that record is damaged")
+			h.store(func(b *engine.Batch) { b.Put(engine.Write, mvcc.NewKey([]byte(key)).At(r.CommitTS), []byte("X")) })
+		}
+		if records = slices.Insert(records, 0, r); i > 0 {
+			h.ForgetSteps(steps + 1)
+			h.Logf("%d more like it, up to %d", i, r.CommitTS)
+		}
+	}
+	return records
+}
+
+// ended reports whether the record tells how the transaction with this start timestamp has ended.
+func (r record) ended(startTS uint64) bool {
+	return r.StartTS == startTS || r.OverlappedRollback && r.CommitTS == startTS
+}
+
+// checkRead makes one read of any kind, and returns the value if it has one.
+func (h *harness) checkRead(c *explain.Case, user string, records []record, ts uint64) (value []byte) {
+	key, reader := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(user))))), h.read()
+	unchanged := h.Unchanged("the buffer with the key", key)
+	call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
+	if call == "Outcome" {
+		ts = max(ts, 1) // no transaction starts at 0
+	}
+	h.Logf("%s(%s, %d)", call, name(user), ts)
+	if h.disk.Moves = 0; c.OneIn(8) {
+		h.close()
+		reader = h.read()
+		h.disk.FailAt, h.disk.Once = 1+c.IntN(5), true
+		h.Logf("that is a new reader, and read %d of its disk fails", h.disk.FailAt)
+		defer h.close()
+	}
+
+	// needed are the records that no algorithm can skip. The last one has the answer, if there is one.
+	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS > ts })
+	answer := func(is func(record) bool) (r record, found bool) {
+		if at := slices.IndexFunc(needed, is); at >= 0 {
+			r, found, needed = needed[at], true, needed[:at+1]
+		}
+		if at := slices.IndexFunc(needed, func(r record) bool {
+			return r.LastChange.Records > 0 && r.LastChange.CommitTS < r.CommitTS
+		}); at >= 0 && call != "Outcome" {
+			if needed = needed[:at+1]; found {
+				needed = append(needed, r)
+			}
+		}
+		return r, found
+	}
+	version := func(v mvcc.Version, found bool) string {
+		if !found {
+			return "nothing"
+		}
+		return fmt.Sprintf("%+v", v)
+	}
+	var want, got string
+	var err error
+	switch h.Rule = asOf; call {
+	case "Get":
+		r, _ := answer(record.changes)
+		var found bool
+		value, found, err = reader.Get(key, ts)
+		want, got = describe(r.value, r.value != nil, nil), describe(value, found, nil)
+		if want == got && !bytes.Equal(value, r.value) {
+			got = fmt.Sprintf("the value %q", value)
+		}
+	case "Newest", "Change":
+		r, ok := answer(func(r record) bool { return call == "Newest" || r.changes() })
+		v, found, e := map[string]func(mvcc.Key, uint64) (mvcc.Version, bool, error){"Newest": reader.Newest, "Change": reader.Change}[call](key, ts)
+		want, got, err = version(r.Version, ok), version(v, found), e
+	case "LastChange":
+		r, _ := answer(record.changes)
+		last, e := reader.LastChange(key, ts)
+		const text = "commit timestamp %d, Records above 0: %v"
+		h.Rule, want, got, err = lastChange, fmt.Sprintf(text, r.CommitTS, true), fmt.Sprintf(text, last.CommitTS, last.Records > 0), e
+		if slices.ContainsFunc(needed, func(r record) bool { return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS }) {
+			want = got // a wrong LastChange may be passed on: it leads readers to the same version
+		}
+		if at := slices.IndexFunc(needed, func(r record) bool { return r.LastChange.Records > 0 }); at >= 0 {
+			for i := at + 1; i < len(needed); i++ {
+				needed[i].damaged = false // that LastChange may be the answer
+			}
+		}
+	case "Outcome":
+		needed = slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS < ts })
+		slices.Reverse(needed)
+		r, found := answer(func(r record) bool { return r.ended(ts) })
+		if want = fmt.Sprint("Committed at ", r.CommitTS); !found {
+			want = "Unknown at 0"
+		} else if r.CommitTS == ts {
+			want = "RolledBack at 0"
+		}
+		outcome, commitTS, e := reader.Outcome(key, ts)
+		h.Rule, got, err = ended, fmt.Sprint([]string{"Unknown", "Committed", "RolledBack"}[min(outcome, 2)], " at ", commitTS), e
+	}
+	isDamaged := func(r record) bool { return r.damaged }
+	switch {
+	case h.disk.Failed:
+		h.Rule = reported
+		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Error(err))
+	case slices.ContainsFunc(needed, isDamaged) || errors.Is(err, engine.ErrCorrupt) && slices.ContainsFunc(records, isDamaged):
+		h.Rule = reported
+		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got, explain.Error(err))
+	default:
+		h.Check(err == nil && got == want, want, "%s, %s", got, explain.Error(err))
+		h.Rule = cheap
+		h.requireMoves(2*len(needed) + 4)
+	}
+	h.Rule = copies
+	unchanged()
+	return value
+}
