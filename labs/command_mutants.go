@@ -103,7 +103,7 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			entries, err = mutant.Mechanical(c.root, s)
 			// Each clause needs a direct test: a failed seed says little about the mistake.
 			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
-				return t.Seeded || strings.HasPrefix(t.Name, "TestRandom")
+				return c.tests == "" && (t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds")
 			})
 		}
 		if err != nil {

@@ -15,9 +15,11 @@
 package scripttest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -89,10 +91,14 @@ func parseTS(s string) (uint64, error) {
 }
 
 func printTS(ts uint64) string {
-	if millis := ts >> 18; millis > 0 {
-		return fmt.Sprintf("%gs+%d", float64(millis)/1000, ts&(1<<18-1))
+	switch millis, logical := ts>>18, ts&(1<<18-1); {
+	case millis == 0:
+		return strconv.FormatUint(ts, 10)
+	case millis%3_600_000 == 0:
+		return fmt.Sprintf("%dh+%d", millis/3_600_000, logical)
+	default:
+		return fmt.Sprintf("%gs+%d", float64(millis)/1000, logical)
 	}
-	return strconv.FormatUint(ts, 10)
 }
 
 func (c command) ts(option string) uint64 {
@@ -128,9 +134,9 @@ func (s *Store) Do(line string) string {
 	result, batch, err := s.evaluate(c)
 	switch {
 	case err != nil && batch != nil:
-		return errorText(err) + ", with a batch"
+		return ErrorText(err) + ", with a batch"
 	case err != nil:
-		return errorText(err)
+		return ErrorText(err)
 	case batch == nil:
 		return result
 	}
@@ -164,7 +170,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 		return string(value), nil, err
 	case "batch-get":
 		pairs, err := txn.BatchGet(snap, c.keys(), c.read())
-		return pairsText(pairs), nil, err
+		return PairsText(pairs), nil, err
 	case "scan":
 		options := txn.ScanOptions{Limit: 100, Reverse: c.has("reverse"), KeyOnly: c.has("keys"),
 			Start: []byte(c.options["from"]), End: []byte(c.options["to"])}
@@ -172,10 +178,10 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 			options.Limit = uint32(c.ts("limit"))
 		}
 		pairs, err := txn.Scan(snap, options, c.read())
-		return pairsText(pairs), nil, err
+		return PairsText(pairs), nil, err
 	case "prewrite":
 		prewritten, batch, err := txn.Prewrite(snap, prewriteRequest(c))
-		return prewrittenText(prewritten), batch, err
+		return PrewrittenText(prewritten), batch, err
 	case "commit":
 		batch, err = txn.Commit(snap, c.keys(), start, c.numbers[1])
 	case "rollback":
@@ -188,10 +194,10 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 			RollbackIfNotExist: c.has("rollback"), ForceSyncCommit: c.has("force-sync"),
 			ResolvingPessimisticLock: c.has("pessimistic"), VerifyIsPrimary: c.has("verify"),
 		})
-		return statusText(status), batch, err
+		return StatusText(status), batch, err
 	case "secondaries":
 		status, batch, err := txn.CheckSecondaryLocks(snap, c.keys(), start)
-		return secondariesText(status), batch, err
+		return SecondariesText(status), batch, err
 	case "heartbeat":
 		ttl, batch, err := txn.Heartbeat(snap, []byte(c.words[0]), start, c.ts("ttl"))
 		return fmt.Sprint(ttl), batch, err
@@ -273,7 +279,7 @@ func lockRequest(c command) txn.LockRequest {
 		key, notExists := strings.CutPrefix(word, "!")
 		req.Keys = append(req.Keys, txn.LockKey{Key: []byte(key), NotExists: notExists})
 	}
-	req.Primary = req.Keys[0].Key
+	req.Primary = []byte(cmp.Or(c.options["primary"], string(req.Keys[0].Key)))
 	return req
 }
 
@@ -314,12 +320,13 @@ func (s *Store) Dump() string {
 	return all.String()
 }
 
-func pairsText(pairs []txn.Pair) string {
+// PairsText returns the result of a scan as a script has it.
+func PairsText(pairs []txn.Pair) string {
 	texts := []string{}
 	for _, p := range pairs {
 		switch {
 		case p.Err != nil:
-			texts = append(texts, fmt.Sprintf("%s:%s", p.Key, errorText(p.Err)))
+			texts = append(texts, fmt.Sprintf("%s:%s", p.Key, ErrorText(p.Err)))
 		case p.Value == nil:
 			texts = append(texts, string(p.Key))
 		default:
@@ -329,7 +336,8 @@ func pairsText(pairs []txn.Pair) string {
 	return strings.Join(texts, " ")
 }
 
-func prewrittenText(p txn.Prewritten) string {
+// PrewrittenText returns the result of a prewrite as a script has it.
+func PrewrittenText(p txn.Prewritten) string {
 	switch {
 	case len(p.Locked) > 0:
 		return locksText(p.Locked)
@@ -344,12 +352,13 @@ func prewrittenText(p txn.Prewritten) string {
 func locksText(locks []*txn.KeyIsLockedError) string {
 	texts := []string{}
 	for _, l := range locks {
-		texts = append(texts, fmt.Sprintf("%s:%s", l.Key, errorText(l)))
+		texts = append(texts, fmt.Sprintf("%s:%s", l.Key, ErrorText(l)))
 	}
 	return strings.Join(texts, " ")
 }
 
-func statusText(status txn.Status) string {
+// StatusText returns the status of a transaction as a script has it.
+func StatusText(status txn.Status) string {
 	text := "rolled back"
 	switch {
 	case status.Lock != nil:
@@ -362,7 +371,8 @@ func statusText(status txn.Status) string {
 	return strings.TrimSpace(text + " " + actions[status.Action])
 }
 
-func secondariesText(status txn.SecondaryStatus) string {
+// SecondariesText returns the status of an async commit as a script has it.
+func SecondariesText(status txn.SecondaryStatus) string {
 	switch {
 	case len(status.Locks) > 0:
 		return locksText(status.Locks)
@@ -390,8 +400,8 @@ func lockedText(locked []txn.LockedKey) string {
 	return strings.Join(texts, " ")
 }
 
-// errorText returns the name of an error and its main fields.
-func errorText(err error) string {
+// ErrorText returns the name of an error and its main fields.
+func ErrorText(err error) string {
 	var (
 		locked    *txn.KeyIsLockedError
 		conflict  *txn.WriteConflictError
@@ -412,12 +422,32 @@ func errorText(err error) string {
 		return "CommitTSExpired(" + printTS(expired.MinCommitTS) + ")"
 	case errors.As(err, &assertion):
 		return fmt.Sprintf("AssertionFailed(%s, %s)", printTS(assertion.ExistingStartTS), printTS(assertion.ExistingCommitTS))
-	case errors.Is(err, txn.ErrBadTimestamp): // a learner chooses the rest of the message
-		return "ErrBadTimestamp"
+	case Typed(err) != nil:
+		return strings.TrimSuffix(reflect.TypeOf(Typed(err)).Elem().Name(), "Error")
 	}
-	name := fmt.Sprintf("%T", err)
-	if typed, ok := strings.CutPrefix(name, "*txn."); ok {
-		return strings.TrimSuffix(typed, "Error")
+	// A learner chooses the rest of the message.
+	switch {
+	case errors.Is(err, txn.ErrBadTimestamp):
+		return "ErrBadTimestamp"
+	case errors.Is(err, txn.ErrResultTooLarge):
+		return "ErrResultTooLarge"
+	case errors.Is(err, engine.ErrCorrupt):
+		return "ErrCorrupt"
 	}
 	return err.Error()
+}
+
+// Typed returns the error that err is or wraps and that has one of the types of package txn, or nil.
+func Typed(err error) error {
+	for _, target := range []any{
+		new(*txn.KeyIsLockedError), new(*txn.WriteConflictError), new(*txn.AlreadyExistError), new(*txn.TxnLockNotFoundError),
+		new(*txn.TxnNotFoundError), new(*txn.CommitTSExpiredError), new(*txn.AssertionFailedError), new(*txn.CommittedError),
+		new(*txn.PessimisticLockNotFoundError), new(*txn.PessimisticLockRolledBackError), new(*txn.TooOldError),
+		new(*txn.PrimaryMismatchError),
+	} {
+		if errors.As(err, target) {
+			return reflect.ValueOf(target).Elem().Interface().(error)
+		}
+	}
+	return nil
 }

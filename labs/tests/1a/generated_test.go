@@ -261,8 +261,13 @@ func (g *generator) closeView(i int) {
 	v := g.views[i]
 	g.rule, g.views = errorsNamed, slices.Delete(g.views, i, i+1)
 	v.close()
+	_, getErr := v.s.Get(g.cfs[0], []byte("a"))
+	_, iteratorErr := v.s.Iterator(g.cfs[0], engine.IterOptions{})
+	if errs := []error{getErr, iteratorErr, v.s.Close()}; slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, engine.ErrClosed) }) {
+		g.fail("Get, Iterator and Close of "+v.name+" return engine.ErrClosed", fmt.Sprint(errs))
+	}
 	g.cursors = slices.DeleteFunc(g.cursors, func(w *cursor) bool {
-		if w.s == v.snapshot && (w.it.Valid() || w.it.Next() || w.it.Prev() || !errors.Is(w.it.Err(), engine.ErrClosed)) {
+		if w.s == v.snapshot && (w.it.Valid() || w.it.Next() || w.it.Prev() || w.it.First() || w.it.Last() || !errors.Is(w.it.Err(), engine.ErrClosed)) {
 			g.fail(w.name+" is on no pair, doesn't move, and its Err is engine.ErrClosed", w.describe(false))
 		}
 		return w.s == v.snapshot

@@ -184,8 +184,8 @@ func (g *generator) delete() {
 		if lower, upper := g.bounds(); g.succeeded(g.tryDeleteRange(g.cf, lower, upper), roundTrip) {
 			maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool { return k >= lower && (upper == "" || k < upper) })
 		}
-	} else if key := g.key(); g.succeeded(g.tryBatchDelete(g.cf, key), roundTrip) {
-		delete(g.model[g.cf], key)
+	} else if keys := g.keys(); g.succeeded(g.tryBatchDelete(g.cf, keys...), roundTrip) {
+		maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool { return slices.Contains(keys, k) })
 	}
 }
 
@@ -221,7 +221,7 @@ func (g *generator) batchGet() {
 	}
 }
 
-// pairs returns the result of a scan, and how many stored pairs it has to look at.
+// pairs returns the result of a scan, and how many stored pairs it may look at: it may check its limit at the next live one.
 func (g *generator) pairs(s query) (result []pair, visited int) {
 	keys, lower, upper := slices.Sorted(maps.Keys(g.model[s.cf])), s.start, s.end
 	if s.reverse {
@@ -229,7 +229,7 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 		slices.Reverse(keys)
 	}
 	for _, key := range keys {
-		if key < lower || upper != "" && key >= upper || len(result) == int(s.limit) && s.limit > 0 {
+		if key < lower || upper != "" && key >= upper || len(result) > int(s.limit) {
 			continue
 		}
 		visited++
@@ -239,7 +239,10 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 			result = append(result, pair{key, e.value})
 		}
 	}
-	return result[:min(len(result), int(s.limit))], visited
+	if len(result) > int(s.limit) {
+		return result[:s.limit], visited
+	}
+	return result, visited + 1 // the end of the range
 }
 
 func (g *generator) scan() {
@@ -252,9 +255,9 @@ func (g *generator) scan() {
 	want, visited := g.pairs(s)
 	if got, f := g.harness.scan(s); g.succeeded(f, exactScan) {
 		g.requirePairs(want, got)
-		if count, _ := g.store.counted(); count.moves > visited+1 {
+		if count, _ := g.store.counted(); count.moves > visited {
 			g.rule = cheap
-			g.fail(fmt.Sprintf("at most %d moves of the iterator", visited+1), fmt.Sprint(count.moves))
+			g.fail(fmt.Sprintf("at most %d moves of the iterator", visited), fmt.Sprint(count.moves))
 		}
 	}
 }

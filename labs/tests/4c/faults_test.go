@@ -94,7 +94,7 @@ func TestTooLargeResultIsAnError(t *testing.T) {
 		s.Do(fmt.Sprintf("commit 10 15 %c", key))
 	}
 	got := s.Do("scan 20")
-	h.Check(strings.HasPrefix(got, txn.ErrResultTooLarge.Error()), txn.ErrResultTooLarge.Error(), "%.60s", got)
+	h.Check(got == "ErrResultTooLarge", "ErrResultTooLarge", "%.60s", got)
 	got = s.Do("scan 20 --keys")
 	h.Check(got == "a b c d e f", "a scan of the keys alone succeeds", "%.60s", got)
 }
@@ -107,7 +107,7 @@ func TestDamagedKeyIsReported(t *testing.T) {
 	mvcc.PutWrite(batch, mvcc.Key("damaged"), 15, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{}})
 	h.Must("a write to the engine", s.Engine.Write(batch, engine.Buffered))
 	got := s.Do("scan 20")
-	h.Check(strings.HasPrefix(got, engine.ErrCorrupt.Error()), engine.ErrCorrupt.Error(), "%s", got)
+	h.Check(got == "ErrCorrupt", "ErrCorrupt", "%s", got)
 }
 
 func noBatch(batch *engine.Batch, err error) error {

@@ -65,7 +65,7 @@ func TestTransactionReadsItsOwnWrites(t *testing.T) {
 		get c at 1, past the locks of []`)
 	core.Rollback()
 	_, err = core.BatchGet(t.Context(), bytesOf([]string{"c"}))
-	r.require(err == percolator.ErrEnded, "ErrEnded after the rollback", "%s", explain.Error(err))
+	r.require(errors.Is(err, percolator.ErrEnded), "ErrEnded after the rollback", "%s", explain.Error(err))
 }
 
 func TestOnlyLockedKeysAreReadAgain(t *testing.T) {

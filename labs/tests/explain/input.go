@@ -20,14 +20,17 @@ func Input(s string) []byte { return []byte(s + "~~~~~~~~~~~~~~~~~~~~~~~~")[:len
 //	server.Handle(request)
 //	unchanged()
 func (h *History) Unchanged(what string, v any) (check func()) {
-	before := string(dump(nil, reflect.ValueOf(v)))
+	before := Dump(v)
 	return func() {
 		h.T.Helper()
-		if after := string(dump(nil, reflect.ValueOf(v))); after != before {
+		if after := Dump(v); after != before {
 			h.Check(false, what+" belongs to the caller, and stays "+before, "%s", after)
 		}
 	}
 }
+
+// Dump returns all that Unchanged looks at, as text.
+func Dump(v any) string { return string(dump(nil, reflect.ValueOf(v))) }
 
 // dump appends the text of v to b. A bar separates a byte slice from its spare capacity.
 func dump(b []byte, v reflect.Value) []byte {

@@ -1,0 +1,414 @@
+// A cluster whose answers are generated. It checks each call of the client against what the contracts allow at that point.
+
+package stage4d_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"tinykv/kv/client/percolator"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/labs/tests/explain"
+)
+
+// generatedKeys are in three regions: keys with the same first letter are in the same one.
+var generatedKeys = []string{"a", "aa", "b", "c"}
+
+// adversary implements percolator.Cluster.
+type adversary struct {
+	percolator.Cluster // nil: no test needs its other methods
+	explain.History
+	c *explain.Case
+
+	now, startTS uint64
+	fresh        uint64   // a timestamp that was allocated after the last answer of a store, or 0
+	mayFail      bool     // false while the test prepares the transaction
+	failure      error    // that the client must return, without another call
+	left         []string // keys that are not yet read or prewritten
+	attempt      int      // the number of the last read or prewrite
+
+	// The locks that the last attempt has met.
+	met      []*met
+	resolved uint64 // the timestamp for their status
+	waited   bool
+
+	// Of a read.
+	readTS uint64
+	values map[string]string
+	passed []uint64 // transactions that will commit later
+
+	// Of a commit.
+	keys, locked          []string // all, the primary first; those that may be locked
+	async, onePhase       bool     // are still possible
+	unanswered            bool
+	firstTS               uint64 // of a fast commit
+	minCommitTS, commitTS uint64
+	prewritten            bool // a part is
+	allPrewritten         bool
+	primaryFailed         bool
+	outcome               string // what Commit has said
+}
+
+func newAdversary(c *explain.Case) *adversary {
+	return &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
+}
+
+func (a *adversary) begin() *percolator.Transaction {
+	core, err := percolator.Begin(a.c.Context(), a)
+	a.Must("Begin", err)
+	a.startTS = core.TS
+	return core
+}
+
+// require checks that the last call is the right one.
+func (a *adversary) require(rule explain.Rule, ok bool, want string) {
+	a.Rule = rule
+	a.Check(ok, want, "the last line above")
+}
+
+// call logs a call, and checks that the client should go on at all.
+func (a *adversary) call(format string, args ...any) {
+	a.Logf(format, args...)
+	if a.failure != nil {
+		a.require(reported, false, fmt.Sprintf("no further call, and the error %.80q", a.failure))
+	}
+}
+
+// fail draws whether a call fails. The errors of a cluster may be wrapped.
+func (a *adversary) fail(oneIn int, errs ...error) error {
+	if !a.mayFail || !a.c.OneIn(oneIn) {
+		return nil
+	}
+	a.failure = explain.Pick(a.c, append([]error{errCluster}, errs...)...)
+	a.Logf("  -> error: %v", a.failure)
+	return fmt.Errorf("store 1: %w", a.failure)
+}
+
+// checkError checks the error that the client has returned.
+func (a *adversary) checkError(err error) {
+	a.Rule = reported
+	switch conflict, ok := errors.AsType[*txn.WriteConflictError](a.failure); {
+	case a.failure == nil:
+		a.Check(err == nil, "no error", "%s", explain.Error(err))
+	case ok && conflict.StartTS == 0:
+		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s", explain.Error(err))
+	default:
+		a.Check(errors.Is(err, a.failure), "an error that wraps: "+a.failure.Error(), "%s", explain.Error(err))
+	}
+	if a.failure != nil && a.waited {
+		locked, ok := errors.AsType[*txn.KeyIsLockedError](err)
+		a.Check(ok && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks && m.startTS == locked.Lock.StartTS }),
+			"the error also wraps the KeyIsLockedError of a transaction that is alive", "%s", explain.Error(err))
+	}
+}
+
+func (a *adversary) Now() time.Time { return time.Time{} }
+
+func (a *adversary) Timestamp(context.Context) (uint64, error) {
+	a.now++
+	a.call("timestamp %d", a.now)
+	if len(a.met) > 0 {
+		a.require(resolves, a.resolved == 0, "one timestamp for all locks")
+		a.resolved = a.now
+	}
+	a.fresh = a.now
+	return a.now, a.fail(30)
+}
+
+func names(keys [][]byte) (all []string) {
+	for _, key := range keys {
+		all = append(all, string(key))
+	}
+	return all
+}
+
+func list(keys []string) string { return strings.Trim(fmt.Sprintf("%.3s", keys), "[]") }
+
+func sameKeys(a, b []string) bool {
+	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))), slices.Compact(slices.Sorted(slices.Values(b))))
+}
+
+// met are the locks of one transaction and one kind, and what the client has done about them.
+type met struct {
+	startTS  uint64
+	kind     mvcc.Kind
+	keys     []string
+	checked  bool
+	blocks   bool // the transaction is alive, and the client can't pass it
+	toEnd    bool // the transaction has ended, and the locks are still there
+	commitTS uint64
+}
+
+// nextAttempt checks that a read or a prewrite comes at the right time, and has the right keys.
+func (a *adversary) nextAttempt(keys []string) {
+	a.checkResolved()
+	a.require(patient, a.waited || !slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }), "a wait before the next attempt")
+	a.require(resolves, sameKeys(keys, a.left), "a request for the keys that are left: "+list(a.left))
+	a.attempt, a.left, a.met, a.resolved, a.waited = a.attempt+1, nil, nil, 0, false
+}
+
+func (a *adversary) checkResolved() {
+	for _, m := range a.met {
+		if !m.checked || m.toEnd {
+			a.require(resolves, false, fmt.Sprintf("transaction %d is checked first, and ended on %s unless it is alive", m.startTS, list(m.keys)))
+		}
+	}
+}
+
+// lock draws a lock of another transaction on a key, or nil. Its primary tells its kind.
+func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
+	start := explain.Pick(a.c, starts...)
+	if slices.Contains(a.passed, start) {
+		return nil
+	}
+	kind := explain.Pick(a.c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindPessimistic)
+	if a.readTS > 0 && kind == mvcc.KindPessimistic {
+		kind = mvcc.KindPut
+	}
+	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
+	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == start && m.kind == kind })
+	if at < 0 {
+		at, a.met = len(a.met), append(a.met, &met{startTS: start, kind: kind})
+	}
+	a.met[at].keys = append(a.met[at].keys, key)
+	return &txn.KeyIsLockedError{Key: []byte(key), Lock: mvcc.Lock{Kind: kind, Primary: []byte{'p', byte(kind)}, StartTS: start, TTL: 3000}}
+}
+
+func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Status, error) {
+	a.call("check transaction %d for a read at %d, now %d", req.StartTS, req.CallerStartTS, req.CurrentTS)
+	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == req.StartTS && byte(m.kind) == req.Primary[1] && !m.checked })
+	a.require(resolves, at >= 0, "one check for each transaction and kind of lock")
+	a.require(resolves, req.CallerStartTS == a.readTS, fmt.Sprint("a check for a read at ", a.readTS))
+	a.require(patient, a.resolved > 0 && req.CurrentTS == a.resolved, "now is a timestamp from after the locks were met")
+	m := a.met[at]
+	m.checked = true
+	if err := a.fail(20); err != nil {
+		return txn.Status{}, err
+	}
+	switch answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed"); {
+	case answer == "unknown":
+		a.Logf("  -> TxnNotFoundError")
+		m.blocks = true
+		return txn.Status{}, fmt.Errorf("store 1: %w", &txn.TxnNotFoundError{StartTS: m.startTS})
+	case answer == "pushed" && a.readTS > 0:
+		a.Logf("  -> MinCommitTSPushed")
+		a.passed = append(a.passed, m.startTS)
+		return txn.Status{Action: txn.MinCommitTSPushed, Lock: explain.Pick(a.c, &mvcc.Lock{StartTS: m.startTS, TTL: 3000}, nil)}, nil
+	case answer == "alive", answer == "pushed":
+		a.Logf("  -> alive")
+		m.blocks = true
+		return txn.Status{Lock: &mvcc.Lock{StartTS: m.startTS, TTL: 3000}}, nil
+	default:
+		m.toEnd, m.commitTS = true, map[string]uint64{"committed": m.startTS + 1, "committed late": m.startTS + 100}[answer]
+		a.Logf("  -> %s, commit timestamp %d", answer, m.commitTS)
+		return txn.Status{CommitTS: m.commitTS, Action: map[string]txn.Action{"expired": txn.TTLExpireRollback}[answer]}, nil
+	}
+}
+
+func (a *adversary) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
+	a.call("end transaction %d on %s at %d", startTS, list(names(keys)), commitTS)
+	return a.end(keys, startTS, func(m *met) bool { return m.kind != mvcc.KindPessimistic && m.commitTS == commitTS })
+}
+
+func (a *adversary) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint64) error {
+	a.call("unlock %s for transaction %d", list(names(keys)), startTS)
+	return a.end(keys, startTS, func(m *met) bool { return m.kind == mvcc.KindPessimistic })
+}
+
+func (a *adversary) end(keys [][]byte, startTS uint64, right func(*met) bool) error {
+	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == startTS && m.toEnd && right(m) && sameKeys(m.keys, names(keys)) })
+	a.require(patient, at >= 0, "locks that the client has met are ended as the status of their transaction says")
+	a.met[at].toEnd = false
+	return a.fail(20)
+}
+
+func (a *adversary) Wait(_ context.Context, attempt int) error {
+	a.call("wait, attempt %d", attempt)
+	if len(a.met) == 0 {
+		a.require(patient, len(a.left) == 0 && a.now < a.minCommitTS, "no wait without a reason")
+		a.now += 20
+		return a.fail(10)
+	}
+	a.checkResolved()
+	a.require(patient, !a.waited && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }), "one wait, and only for a transaction that is alive")
+	a.require(patient, attempt == a.attempt, fmt.Sprint("a wait for attempt ", a.attempt))
+	a.waited = true
+	return a.fail(4)
+}
+
+func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, _ error) {
+	a.call("get %s at %d, past the locks of %d", join(keys), read.TS, read.Resolved)
+	a.nextAttempt(names(keys))
+	a.require(ownWrites, read.TS == a.readTS && !read.IgnoreLocks, fmt.Sprint("a read at ", a.readTS, " that sees locks"))
+	a.require(patient, slices.Equal(slices.Compact(slices.Sorted(slices.Values(read.Resolved))), slices.Compact(slices.Sorted(slices.Values(a.passed)))),
+		fmt.Sprint("a read past the locks of ", a.passed))
+	a.mayFail = true
+	if err := a.fail(20); err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(names(keys)))) {
+		pair := txn.Pair{Key: []byte(key)}
+		switch answer := a.c.IntN(6); {
+		case answer == 0:
+			continue
+		case answer < 3:
+			a.values[key] = []string{"", "of " + key, ""}[answer]
+			pair.Value = []byte(a.values[key])
+			a.Logf("  -> %s=%s", key, pair.Value)
+		default:
+			locked := a.lock(key, 7, 8)
+			if locked == nil {
+				continue
+			}
+			pair.Err, a.left = fmt.Errorf("store 1: %w", locked), append(a.left, key)
+		}
+		pairs = slices.Insert(pairs, a.c.IntN(len(pairs)+1), pair)
+	}
+	if len(pairs) > 0 {
+		pair := &pairs[a.c.IntN(len(pairs))]
+		if err := a.fail(25); err != nil {
+			a.Logf("     in the pair of %s", pair.Key)
+			pair.Value, pair.Err = nil, err
+		}
+	}
+	return pairs, nil
+}
+
+func (a *adversary) LockKeys(_ context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
+	a.call("lock %.3s", req.Primary)
+	return make([]txn.LockedKey, len(req.Keys)), nil
+}
+
+func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
+	byRegion := map[byte][]txn.Mutation{}
+	var keys []string
+	for _, m := range req.Mutations {
+		keys, byRegion[m.Key[0]] = append(keys, string(m.Key)), append(byRegion[m.Key[0]], m)
+	}
+	a.call("prewrite %s, async %v, one phase %v, at least at %d", list(keys), req.AsyncCommit, req.OnePC, req.MinCommitTS)
+	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left), "one prewrite for each key that is left: "+list(a.left))
+	a.nextAttempt(keys)
+	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
+	if a.attempt == 0 && (a.async || a.onePhase) {
+		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
+		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh, "a fast commit begins with a new timestamp, and commits at least there")
+		a.minCommitTS, a.firstTS = a.fresh, a.fresh
+	}
+	a.require(later, !req.AsyncCommit && !req.OnePC || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
+	if result.Unanswered = a.c.OneIn(4); result.Unanswered {
+		a.Logf("  -> a request got no answer, and may still arrive")
+		a.unanswered, a.locked = true, slices.Clone(a.keys)
+	}
+	regions := slices.Sorted(maps.Keys(byRegion))
+	if a.c.OneIn(2) {
+		slices.Reverse(regions)
+	}
+	for _, region := range regions {
+		if err == nil {
+			conflict := &txn.WriteConflictError{StartTS: a.startTS, Key: []byte{region}, ConflictCommitTS: 99}
+			if err = a.fail(8, conflict, &txn.PessimisticLockNotFoundError{StartTS: a.startTS}, context.DeadlineExceeded); err != nil {
+				continue
+			}
+		}
+		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region], len(regions) == 1))
+	}
+	a.fresh, a.allPrewritten = 0, err == nil && len(a.left) == 0
+	if err == nil && a.attempt > 0 && !a.unanswered && slices.ContainsFunc(a.met, func(m *met) bool { return m.startTS > a.startTS }) {
+		a.failure = &txn.WriteConflictError{} // of checkWait
+	}
+	return result, err
+}
+
+func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation, alone bool) percolator.Part {
+	part := percolator.Part{Mutations: mutations}
+	var keys []string
+	for _, m := range mutations {
+		if keys = append(keys, string(m.Key)); a.c.OneIn(3) {
+			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
+		}
+	}
+	ts, agrees := req.MinCommitTS+explain.Pick[uint64](a.c, 0, 1, 5), !a.c.OneIn(5)
+	switch {
+	case len(part.Locked) > 0:
+		a.left = append(a.left, keys...)
+		return part
+	case agrees && req.OnePC && alone:
+		a.Logf("  -> committed at %d", ts)
+		part.OnePCCommitTS, a.commitTS, a.locked = ts, ts, nil
+		return part
+	case agrees && req.AsyncCommit:
+		a.Logf("  -> %s prewritten, commits at %d", list(keys), ts)
+		part.MinCommitTS, a.minCommitTS = ts, max(a.minCommitTS, ts)
+	default:
+		a.Logf("  -> %s prewritten for two phases", list(keys))
+		a.async = false
+	}
+	a.locked = append(a.locked, keys...)
+	a.prewritten = true
+	return part
+}
+
+func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, _ error) {
+	a.call("commit the primary: %s at %d", list(names(keys)), commitTS)
+	a.require(primaryFirst, len(a.left) == 0 && startTS == a.startTS && sameKeys(names(keys), a.keys) && string(keys[0]) == a.keys[0],
+		"all keys are prewritten, and then passed with the primary first")
+	a.require(fast, a.commitTS == 0 && !a.async, "no second phase, because the transaction is committed")
+	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS, fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
+	if a.fresh = 0; a.c.OneIn(3) {
+		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
+		a.Logf("  -> CommitTSExpiredError, at least %d", a.minCommitTS)
+		return nil, fmt.Errorf("store 1: %w", &txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})
+	}
+	if err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled); err != nil {
+		a.primaryFailed = true
+		return nil, err
+	}
+	rest = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return key[0] == keys[0][0] })
+	a.commitTS, a.locked = commitTS, names(rest)
+	return rest, nil
+}
+
+func (a *adversary) checkOutcome(commitTS uint64, err error) {
+	if err == nil {
+		if a.commitTS == 0 && a.async && len(a.left) == 0 {
+			a.commitTS = a.minCommitTS
+		}
+		a.require(honest, a.commitTS > 0, "Commit goes on, because the transaction is not committed yet")
+		a.require(later, commitTS == a.commitTS, fmt.Sprint("the commit timestamp ", a.commitTS))
+		return
+	}
+	// After a part was prewritten for two phases, the client need not notice that a commit in one phase has become impossible.
+	mayArrive := a.unanswered && !a.allPrewritten && !errors.As(a.failure, new(*txn.WriteConflictError))
+	lostCommit := a.primaryFailed && !errors.As(a.failure, new(*txn.TxnLockNotFoundError))
+	if errors.Is(err, percolator.ErrUndetermined) {
+		a.require(honest, lostCommit || mayArrive && (a.async || a.onePhase), "no ErrUndetermined: the transaction can't commit")
+	} else {
+		a.require(honest, !lostCommit && !(mayArrive && (a.async || a.onePhase && !a.prewritten)), "ErrUndetermined: the transaction may be committed")
+	}
+}
+
+func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
+	a.call("commit %s at %d", list(names(keys)), commitTS)
+	a.require(primaryFirst, a.outcome == "committed" && startTS == a.startTS && commitTS == a.commitTS,
+		"only Finish commits the other keys of a committed transaction, at its commit timestamp")
+	a.require(fast, !slices.ContainsFunc(names(keys), func(key string) bool { return !slices.Contains(a.locked, key) }),
+		"only keys that are still locked are committed")
+	return a.release(keys)
+}
+
+func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
+	a.call("roll back %s", list(names(keys)))
+	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS, "only Finish rolls back, and only a transaction that can't commit")
+	return a.release(keys)
+}
+
+func (a *adversary) release(keys [][]byte) error {
+	a.locked = slices.DeleteFunc(a.locked, func(key string) bool { return slices.Contains(names(keys), key) })
+	return nil
+}

@@ -1,0 +1,102 @@
+// Generated answers of a cluster, and all orders of two transactions.
+
+package stage4d_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/kv/client/percolator"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/smallworld"
+	"tinykv/labs/tests/smallworld/percolatorworld"
+)
+
+func TestSmallWorlds(t *testing.T) { smallworld.Check(t, "4d", isolated, percolatorworld.Worlds()...) }
+
+func TestGeneratedReads(t *testing.T) {
+	explain.Generate(t, "4d", 1500, func(c *explain.Case) {
+		a := newAdversary(c)
+		core := a.begin()
+		own := map[string]*string{} // nil: deleted
+		for range c.Steps(c.IntN(3)) {
+			key, value := explain.Pick(c, generatedKeys...), explain.Pick(c, "own", "")
+			if own[key] = &value; c.OneIn(2) {
+				a.Logf("Delete(%s)", key)
+				a.Must("Delete", core.Delete([]byte(key)))
+				own[key] = nil
+			} else {
+				a.Logf("Set(%s, %q)", key, value)
+				a.Must("Set", core.Set([]byte(key), []byte(value)))
+			}
+		}
+		for range c.Steps(2) {
+			var keys [][]byte
+			a.left, a.values, a.passed, a.readTS, a.attempt = nil, map[string]string{}, nil, core.TS, -1
+			for range c.IntN(5) {
+				key := explain.Pick(c, generatedKeys...)
+				keys = append(keys, explain.Input(key))
+				if value, has := own[key]; !has {
+					a.left = append(a.left, key)
+				} else if value != nil {
+					a.values[key] = *value
+				}
+			}
+			a.Logf("BatchGet(%s)", join(keys))
+			unchanged := a.Unchanged("the list of keys", keys)
+			got, err := core.BatchGet(c.Context(), keys)
+			a.Logf("BatchGet returns")
+			if a.checkError(err); err != nil {
+				return
+			}
+			a.require(ownWrites, len(a.left) == 0, "the client reads "+strings.Join(a.left, " "))
+			a.Check(fmt.Sprintf("%q", got) == fmt.Sprintf("%q", a.values), fmt.Sprintf("%q", a.values), "%q", got)
+			unchanged()
+		}
+	})
+}
+
+func TestGeneratedCommits(t *testing.T) {
+	explain.Generate(t, "4d", 3000, func(c *explain.Case) {
+		a := newAdversary(c)
+		core := a.begin()
+		mode := explain.Pick(c, percolator.TwoPhase, percolator.AsyncCommit, percolator.OnePhase)
+		a.keys = slices.Clone(generatedKeys[:1+c.IntN(len(generatedKeys))])
+		a.async, a.onePhase = mode != percolator.TwoPhase, mode == percolator.OnePhase
+		if c.OneIn(8) { // too long for an async commit
+			a.keys[len(a.keys)-1] += strings.Repeat("k", 5000)
+			a.async = false
+		}
+		for _, key := range a.keys {
+			a.Must("Set", core.Set([]byte(key), nil))
+		}
+		if c.OneIn(6) { // the first locked key becomes the primary
+			last := len(a.keys) - 1
+			a.keys[0], a.keys[last] = a.keys[last], a.keys[0]
+			a.Must("LockKeys", core.LockKeys(c.Context(), []byte(a.keys[0])))
+			a.locked = []string{a.keys[0]}
+		}
+		a.Logf("Commit of %s, %s", list(a.keys), []string{"OnePhase", "AsyncCommit", "TwoPhase"}[mode])
+		a.left, a.mayFail, a.fresh = slices.Clone(a.keys), true, 0
+		commitTS, err := core.Commit(c.Context(), mode)
+		a.Logf("Commit returns %d, %.80s", commitTS, explain.Error(err))
+		a.checkError(err)
+		a.checkOutcome(commitTS, err)
+		a.failure, a.outcome = nil, "rolled back"
+		if err == nil {
+			a.outcome = "committed"
+		} else if errors.Is(err, percolator.ErrUndetermined) {
+			a.outcome = "undetermined"
+		}
+		a.Must("Finish", core.Finish(c.Context()))
+		a.Logf("Finish returns")
+		a.require(cleansUp, len(a.locked) == 0 || a.outcome == "undetermined", "Finish releases "+list(a.locked))
+		a.failure = percolator.ErrEnded
+		a.Logf("BatchGet(a)")
+		_, err = core.BatchGet(c.Context(), [][]byte{[]byte("a")})
+		a.Check(errors.Is(err, percolator.ErrEnded), "ErrEnded", "%s", explain.Error(err))
+	})
+}

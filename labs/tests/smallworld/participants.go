@@ -1,0 +1,224 @@
+// Regions and clients as graphs of states, which grow as the search needs them.
+
+package smallworld
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+)
+
+// region is a state of a region.
+type region struct {
+	pairs    *engine.Batch
+	snapshot engine.Snapshot
+	effects  map[string]effect // by Request.ID
+}
+
+type effect struct {
+	reply Reply
+	next  *region
+}
+
+// regionWith returns the state after the batches, the same one for the same pairs.
+func (s *search) regionWith(batches ...*engine.Batch) *region {
+	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
+	s.Must("opening an engine", err)
+	for _, b := range batches {
+		s.Must("writing a batch", e.Write(b, engine.Buffered))
+	}
+	r := &region{pairs: &engine.Batch{}, effects: map[string]effect{}}
+	r.snapshot, err = e.Snapshot()
+	s.Must("a snapshot", err)
+	var id []byte
+	for _, cf := range engine.CFs {
+		it, err := r.snapshot.Iterator(cf, engine.IterOptions{})
+		s.Must("an iterator", err)
+		for ok := it.First(); ok; ok = it.Next() {
+			r.pairs.Put(cf, it.Key(), it.Value())
+			id = fmt.Appendf(id, "%d %d %d %s%s", cf, len(it.Key()), len(it.Value()), it.Key(), it.Value())
+		}
+		s.Must("closing an iterator", it.Close())
+	}
+	if s.regions[string(id)] == nil {
+		s.regions[string(id)] = r
+	}
+	return s.regions[string(id)]
+}
+
+// execute executes a request on one of the regions.
+func (s *search) execute(all *[regions]*region, request Request) Reply {
+	r := all[request.Region]
+	e, known := r.effects[request.ID]
+	if !known {
+		var batch *engine.Batch
+		e.next = r
+		if e.reply, batch = request.Execute(r.snapshot); batch != nil && batch.Len() > 0 {
+			e.next = s.regionWith(r.pairs, batch)
+		}
+		r.effects[request.ID] = e
+	}
+	all[request.Region] = e.next
+	return e.reply
+}
+
+// client is a state of a client: its inputs so far, and what it does next.
+type client struct {
+	program int
+	inputs  []input
+	knows   *knowledge
+	done    bool
+	request *Request // nil: it wants a timestamp
+	next    map[string]*client
+}
+
+// input is a timestamp, a reply, or an error of the network.
+type input struct {
+	ts    uint64
+	reply Reply
+	err   error
+}
+
+// knowledge is what the application has been told.
+type knowledge struct {
+	startTS, commitTS uint64
+	hasRead           bool
+	read              [len(allKeys)]string
+	failure           string // the error of a commit that has failed for sure
+	undetermined      bool
+}
+
+// replay is the network of a client that runs again, up to its first new call.
+type replay struct {
+	*client
+	at, waits int
+}
+
+type newCall struct{}
+
+func (r *replay) input(request *Request) input {
+	if r.at == len(r.inputs) {
+		r.request = request
+		panic(newCall{})
+	}
+	r.at++
+	return r.inputs[r.at-1]
+}
+
+func (r *replay) Timestamp() uint64 { return r.input(nil).ts }
+
+func (r *replay) Send(request Request) (Reply, error) {
+	in := r.input(&request)
+	return in.reply, in.err
+}
+
+func (r *replay) Wait() error {
+	if r.waits--; r.waits < 0 {
+		return ErrTimeout
+	}
+	return nil
+}
+
+// advance returns the state of a client after an input.
+func (s *search) advance(c *client, id string, in input) *client {
+	if c.next[id] == nil {
+		c.next[id] = s.newClient(c.program, append(slices.Clip(c.inputs), in))
+	}
+	return c.next[id]
+}
+
+func (s *search) newClient(program int, inputs []input) *client {
+	c := &client{program: program, inputs: inputs, next: map[string]*client{}}
+	var k knowledge
+	func() {
+		defer func() {
+			if p := recover(); p != nil && p != any(newCall{}) {
+				panic(p)
+			}
+		}()
+		p := s.Clients[program]
+		s.runProgram(&replay{client: c, waits: p.Waits}, p, names[program], &k)
+		c.done = true
+	}()
+	if s.knowledge[k] == nil {
+		s.knowledge[k] = &k
+	}
+	if c.knows = s.knowledge[k]; c.done { // how it got here no longer matters
+		if s.finished[c.knows] == nil {
+			s.finished[c.knows] = c
+		}
+		return s.finished[c.knows]
+	}
+	return c
+}
+
+// names are those of the clients, and the values that they write.
+var names = [clients]string{"T1", "T2"}
+
+func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
+	t, startTS, err := s.Protocol.Begin(n)
+	if k.startTS = startTS; err != nil {
+		k.failure = err.Error()
+		return
+	}
+	if p.Reads != "" {
+		values, err := t.Read(strings.Split(p.Reads, ""))
+		if err != nil {
+			return
+		}
+		for i := range allKeys {
+			k.read[i] = values[allKeys[i:i+1]]
+		}
+		k.hasRead = true
+	}
+	if p.Writes == "" {
+		return
+	}
+	switch commitTS, err := t.Commit(strings.Split(p.Writes, ""), value); {
+	case err == nil:
+		k.commitTS = commitTS
+	case errors.Is(err, ErrUndetermined):
+		k.undetermined = true
+	default:
+		k.failure = err.Error()
+	}
+	t.Finish()
+}
+
+// alone is the network of a client that runs while no other one does.
+type alone struct {
+	*search
+	regions [regions]*region
+	clock   uint64
+	calls   int
+	trace   []string // nil: none is needed
+}
+
+func (a *alone) Timestamp() uint64 {
+	a.clock++
+	return a.clock
+}
+
+func (a *alone) Send(request Request) (Reply, error) {
+	if a.calls++; a.calls > maxCalls {
+		return Reply{}, ErrTimeout
+	}
+	reply := a.execute(&a.regions, request)
+	if a.trace != nil && request.Writes {
+		a.trace = append(a.trace, fmt.Sprintf("    %s -> %s", request.Text, reply.Text))
+	}
+	return reply, nil
+}
+
+// Wait fails after a few calls, because there is no client to wait for.
+func (a *alone) Wait() error {
+	if a.calls += maxCalls / 4; a.calls > maxCalls {
+		return ErrTimeout
+	}
+	return nil
+}

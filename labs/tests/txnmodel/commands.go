@@ -1,0 +1,333 @@
+// The generated commands.
+
+package txnmodel
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn"
+	"tinykv/labs/tests/explain"
+)
+
+// second is a timestamp. Locks live for one second.
+const second = 1000 << 18
+
+var (
+	keys   = []string{"a", "b", "ab"}
+	starts = []uint64{10, 20, 30, 40}
+	// Commits and reads happen at, just before and just after the start of a transaction.
+	times = []uint64{15, 20, 25, 21, 30, 35, 19, 31, 40, 45, 10, 11}
+)
+
+// Run runs one generated case on an empty store.
+func Run(c *explain.Case, rules Rules) {
+	s := newStore(c, rules)
+	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
+	if rules.Get.ID != "" {
+		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
+	}
+	if rules.Scan.ID != "" {
+		commands = append(commands, s.scan, s.scan, s.status, s.status, s.status, s.resolve)
+	}
+	for range c.Steps(25) {
+		explain.Pick(c, commands...)()
+	}
+}
+
+// keys draws different keys.
+func (s *store) keys() []string {
+	left, drawn := slices.Clone(keys), []string(nil)
+	for range explain.Pick(s.c, 1, 1, 2, 2, 3) {
+		i := s.c.IntN(len(left))
+		drawn, left = append(drawn, left[i]), slices.Delete(left, i, i+1)
+	}
+	return drawn
+}
+
+// start draws a transaction, often one that has left a trace on the key.
+func (s *store) start(key string) uint64 {
+	start, k := explain.Pick(s.c, starts...), s.now[key]
+	switch kind := s.c.IntN(4); {
+	case kind >= 2 && k.Lock != nil:
+		return k.Lock.StartTS
+	case kind == 1 && len(k.Records) > 0:
+		r := explain.Pick(s.c, k.Records...)
+		return explain.Pick(s.c, r.StartTS, r.StartTS, r.CommitTS)
+	}
+	return start
+}
+
+// after draws a commit timestamp, which is seldom at or below start. Often the key has a record there.
+func (s *store) after(key string, start uint64) uint64 {
+	if records := s.now[key].Records; s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
+		return records[0].CommitTS
+	}
+	return start + explain.Pick[uint64](s.c, 5, 10, 1, 5, 10, 11, 20, 15, 0)
+}
+
+// line is a command in the notation of package scripttest.
+type line struct {
+	*explain.Case
+	text string
+}
+
+func (s *store) line(format string, args ...any) *line {
+	return &line{s.c, fmt.Sprintf(format, args...)}
+}
+
+// flag draws an option that is set once in n times.
+func (l *line) flag(name string, n int) bool {
+	set := l.OneIn(n)
+	if set {
+		l.text += " --" + name
+	}
+	return set
+}
+
+// ts draws an option that is 0 or a timestamp.
+func (l *line) ts(name string, alternatives ...uint64) uint64 {
+	ts := explain.Pick(l.Case, alternatives...)
+	if ts > 0 {
+		l.text += " --" + name + "=" + tsText(ts)
+	}
+	return ts
+}
+
+func tsText(ts uint64) string {
+	switch {
+	case ts == txn.Latest:
+		return "latest"
+	case ts > 0 && ts%second == 0:
+		return fmt.Sprintf("%ds", ts/second)
+	}
+	return fmt.Sprint(ts)
+}
+
+func inputs(keys []string) (list [][]byte) {
+	for _, key := range keys {
+		list = append(list, explain.Input(key))
+	}
+	return list
+}
+
+func (s *store) read(command string, keys ...string) (txn.Read, *line) {
+	read := txn.Read{TS: explain.Pick(s.c, append(slices.Clip(times), 50, 50, txn.Latest, txn.Latest, txn.MaxTimestamp)...)}
+	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
+	for _, i := range []int{2, 0, 3, 1} { // the lists are not sorted
+		switch s.c.IntN(8) {
+		case 6:
+			read.Resolved = append(read.Resolved, l.ts("resolved", starts[i]))
+		case 7:
+			read.Committed = append(read.Committed, l.ts("committed", starts[i]))
+		}
+	}
+	read.IgnoreLocks = l.flag("ignore-locks", 10)
+	return read, l
+}
+
+// answer is the result of Get.
+type answer struct {
+	Value []byte
+	Found bool
+}
+
+func (s *store) get() {
+	key := explain.Pick(s.c, keys...)
+	read, l := s.read("get", key)
+	input := explain.Input(key)
+	s.run(s.rules.Get, l.text, []any{input, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		value, found, err := txn.Get(snap, input, read)
+		return answer{value, found}, nil, err
+	}, func(got outcome) {
+		want, locked := got.read(key, read)
+		s.expect(got, []error{locked}, answer{want, want != nil}, got.before)
+	})
+}
+
+func (s *store) scan() {
+	read, l := s.read("scan")
+	options := txn.ScanOptions{Reverse: l.flag("reverse", 2), KeyOnly: l.flag("keys", 4)}
+	for i, bound := range []*[]byte{&options.Start, &options.End} {
+		if *bound = explain.Input(explain.Pick(s.c, "", "", "", "", "a", "aa", "ab", "b", "c")); len(*bound) > 0 {
+			l.text += fmt.Sprintf(" --%s=%s", []string{"from", "to"}[i], *bound)
+		}
+	}
+	if options.Limit = explain.Pick[uint32](s.c, 100, 1, 2, 100, 1, 2, 3, 0, math.MaxUint32); options.Limit != 100 {
+		l.text += fmt.Sprint(" --limit=", options.Limit)
+	}
+	s.run(s.rules.Scan, l.text, []any{options, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		pairs, err := txn.Scan(snap, options, read)
+		return pairs, nil, err
+	}, func(got outcome) { s.expect(got, nil, got.scan(options, read), got.before) })
+}
+
+func (s *store) prewrite() {
+	names := s.keys()
+	req := txn.PrewriteRequest{StartTS: s.start(names[0]), Primary: explain.Input(names[0]), TTL: 1000, TxnSize: uint64(len(names))}
+	l := s.line("prewrite %d", req.StartTS)
+	pessimistic := s.c.OneIn(5)
+	for _, name := range names {
+		m := txn.Mutation{Key: explain.Input(name), Op: explain.Pick(s.c, txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert,
+			txn.OpCheckNotExists)}
+		l.text += " " + map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}[m.Op] + name
+		if pessimistic && s.c.OneIn(2) {
+			m.Check, l.text = txn.CheckLock, l.text+"?"
+		}
+		if m.Op == txn.OpPut || m.Op == txn.OpInsert {
+			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long")
+			if l.text += "=" + value; value == "long" {
+				value = strings.Repeat(value, 100)
+			}
+			m.Value = explain.Input(value)
+		}
+		req.Mutations = append(req.Mutations, m)
+	}
+	if s.c.OneIn(4) {
+		req.Primary, l.text = explain.Input("p"), l.text+" --primary=p"
+	}
+	if pessimistic {
+		req.ForUpdateTS = l.ts("for-update", req.StartTS, req.StartTS+12)
+		if l.flag("check", 3) {
+			for i := range req.Mutations {
+				req.Mutations[i].Check = txn.CheckConflict
+			}
+		}
+	}
+	req.MinCommitTS = l.ts("min-commit", 0, 0, req.StartTS+1, req.StartTS+10)
+	req.AsyncCommit, req.OnePC = l.flag("async", 3), l.flag("one-pc", 8)
+	if req.AsyncCommit {
+		req.Secondaries = inputs(names[1:])
+	}
+	s.run(s.rules.Prewrite, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.Prewrite(snap, req) },
+		func(got outcome) { s.checkPrewrite(got, req) })
+}
+
+// invalid sends a request with one invalid argument.
+func (s *store) invalid() {
+	start, key, want := uint64(50), "a", txn.ErrBadTimestamp
+	command := explain.Pick(s.c, "get", "prewrite", "commit")
+	switch flaw := s.c.IntN(3); {
+	case flaw == 0:
+		key, want = "", txn.ErrEmptyKey
+	case flaw == 1 || command == "get":
+		key, want = strings.Repeat("k", txn.MaxKeySize+1), txn.ErrKeyTooLarge
+	default:
+		start = explain.Pick[uint64](s.c, 0, txn.MaxTimestamp+1)
+	}
+	s.run(s.rules.Reported, fmt.Sprintf("%s %d %s", command, start, explain.Bytes([]byte(key))), nil,
+		func(snap engine.Snapshot) (_ any, batch *engine.Batch, err error) {
+			switch command {
+			case "get":
+				_, _, err = txn.Get(snap, []byte(key), txn.Read{TS: start})
+			case "prewrite":
+				_, batch, err = txn.Prewrite(snap, txn.PrewriteRequest{StartTS: start, Primary: []byte("p"),
+					Mutations: []txn.Mutation{{Op: txn.OpDelete, Key: []byte("p")}, {Op: txn.OpPut, Key: []byte(key)}}})
+			default:
+				batch, err = txn.Commit(snap, [][]byte{[]byte(key)}, start, 55)
+			}
+			return nil, batch, err
+		}, func(got outcome) { s.expect(got, []error{want}, nil, nil) })
+}
+
+func (s *store) lock() {
+	key := explain.Pick(s.c, keys...)
+	req := txn.LockRequest{Keys: []txn.LockKey{{Key: []byte(key)}}, Primary: []byte(key), StartTS: s.start(key), TTL: 1000}
+	if s.now[key].committedAt(req.StartTS) > 0 {
+		return // the transaction could commit the key a second time, and no contract says which commit counts
+	}
+	req.ForUpdateTS = req.StartTS + explain.Pick[uint64](s.c, 0, 12)
+	l := s.line("lock %d %d %s", req.StartTS, req.ForUpdateTS, key)
+	if s.c.OneIn(3) {
+		req.Primary, l.text = []byte("p"), l.text+" --primary=p"
+	}
+	req.MinCommitTS = l.ts("min-commit", 0, req.StartTS+1)
+	s.run(explain.Rule{}, l.text, nil, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) }, nil)
+}
+
+// someKeys draws keys for a command that ends a transaction. Now and then one is there twice.
+func (s *store) someKeys() []string {
+	names := s.keys()
+	if s.c.OneIn(10) {
+		names = append(names, names[0])
+	}
+	return names
+}
+
+func (s *store) commit() {
+	names := s.someKeys()
+	start, input := s.start(names[0]), inputs(names)
+	commitTS := s.after(names[0], start)
+	if s.c.OneIn(20) {
+		commitTS = explain.Pick[uint64](s.c, start-1, 0, txn.MaxTimestamp+1, txn.Latest)
+	}
+	s.run(s.rules.Commit, fmt.Sprintf("commit %d %s %s", start, tsText(commitTS), strings.Join(names, " ")), input,
+		func(snap engine.Snapshot) (any, *engine.Batch, error) {
+			batch, err := txn.Commit(snap, input, start, commitTS)
+			return nil, batch, err
+		}, func(got outcome) {
+			s.expectEach(got, names, func(key string) (keyState, error) { return got.commit(key, start, commitTS) })
+		})
+}
+
+func (s *store) rollback() {
+	names := s.someKeys()
+	start, input := s.start(names[0]), inputs(names)
+	s.run(s.rules.Rollback, fmt.Sprintf("rollback %d %s", start, strings.Join(names, " ")), input,
+		func(snap engine.Snapshot) (any, *engine.Batch, error) {
+			batch, err := txn.Rollback(snap, input, start)
+			return nil, batch, err
+		}, func(got outcome) {
+			s.expectEach(got, names, func(key string) (keyState, error) { return got.rollback(key, start) })
+		})
+}
+
+func (s *store) resolve() {
+	names, ended := s.someKeys(), map[uint64]uint64{}
+	var pairs []string
+	for _, key := range names {
+		start := s.start(key)
+		if _, has := ended[start]; !has {
+			ended[start] = explain.Pick(s.c, 0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start), txn.MaxTimestamp+1)
+			pairs = append(pairs, fmt.Sprint(start, " ", ended[start]))
+		}
+	}
+	input := inputs(names)
+	s.run(s.rules.Resolve, fmt.Sprintf("resolve %s on %s", strings.Join(pairs, ", "), strings.Join(names, " ")), []any{input, ended},
+		func(snap engine.Snapshot) (any, *engine.Batch, error) {
+			batch, err := txn.Resolve(snap, input, ended)
+			return nil, batch, err
+		}, func(got outcome) {
+			s.expectEach(got, names, func(key string) (keyState, error) { return got.resolve(key, ended) })
+		})
+}
+
+func (s *store) status() {
+	key := explain.Pick(s.c, keys...)
+	req := txn.StatusRequest{Primary: explain.Input(key), StartTS: s.start(key)}
+	l := s.line("status %d %s", req.StartTS, key)
+	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 45, 2*second, txn.Latest)
+	req.CurrentTS = l.ts("now", 0, 46, 46, second, 2*second, 2*second)
+	req.RollbackIfNotExist, req.ForceSyncCommit = l.flag("rollback", 2), l.flag("force-sync", 4)
+	req.ResolvingPessimisticLock, req.VerifyIsPrimary = l.flag("pessimistic", 3), l.flag("verify", 3)
+	s.run(s.rules.Status, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.CheckStatus(snap, req) },
+		func(got outcome) {
+			status, k, err := got.status(req)
+			s.expect(got, []error{err}, status, union(got.before, state{key: k}))
+		})
+}
+
+// expectEach checks a command that does the same to each key, or nothing if it fails for one.
+func (s *store) expectEach(got outcome, names []string, effect func(key string) (keyState, error)) {
+	var errs []error
+	after := maps.Clone(got.before)
+	for _, key := range names {
+		k, err := effect(key)
+		after[key], errs = k, append(errs, err)
+	}
+	s.expect(got, errs, nil, after)
+}

@@ -1,0 +1,272 @@
+// What the contracts demand, given the records before a command. The records after it only settle the choices that a contract leaves.
+
+package txnmodel
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+)
+
+// at returns the record at a timestamp, or a zero one.
+func (k keyState) at(ts uint64) mvcc.Write {
+	return k.newest(func(v mvcc.Version) bool { return v.CommitTS == ts }).Write
+}
+
+// newest returns the newest record that matches, or a zero one.
+func (k keyState) newest(matches func(mvcc.Version) bool) mvcc.Version {
+	if i := slices.IndexFunc(k.Records, matches); i >= 0 {
+		return k.Records[i]
+	}
+	return mvcc.Version{}
+}
+
+// with returns the state with another record at a timestamp.
+func (k keyState) with(ts uint64, w mvcc.Write) keyState {
+	k.Records = slices.DeleteFunc(slices.Clone(k.Records), func(v mvcc.Version) bool { return v.CommitTS == ts })
+	k.Records = append(k.Records, mvcc.Version{CommitTS: ts, Write: w})
+	slices.SortFunc(k.Records, func(a, b mvcc.Version) int { return cmp.Compare(b.CommitTS, a.CommitTS) })
+	return k
+}
+
+func (k keyState) lockedBy(start uint64) bool { return k.Lock != nil && k.Lock.StartTS == start }
+
+func (k keyState) rolledBack(start uint64) bool {
+	return k.at(start).Kind == mvcc.KindRollback || k.at(start).OverlappedRollback
+}
+
+// committedAt returns the commit timestamp of a transaction, or 0.
+func (k keyState) committedAt(start uint64) uint64 {
+	if k.rolledBack(start) {
+		return 0
+	}
+	return k.newest(func(v mvcc.Version) bool { return v.StartTS == start }).CommitTS
+}
+
+// read returns the value of a key, which is nil if there is none, or a KeyIsLockedError.
+func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
+	l := o.before[key].Lock
+	matters := l != nil && (l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete) && max(l.StartTS, l.MinCommitTS) <= read.TS &&
+		!read.IgnoreLocks && !slices.Contains(read.Resolved, l.StartTS) && (read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key)
+	switch {
+	case !matters:
+		value, _, _ = o.reader.Get(mvcc.NewKey([]byte(key)), read.TS)
+	case !slices.Contains(read.Committed, l.StartTS):
+		locked = &txn.KeyIsLockedError{Key: []byte(key), Lock: *l}
+	case l.Kind == mvcc.KindPut && l.ShortValue == nil:
+		value, _ = o.reader.LongValue(mvcc.NewKey([]byte(key)), l.StartTS)
+	default:
+		value = l.ShortValue
+	}
+	return value, locked
+}
+
+func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair) {
+	order, lower, upper := slices.Sorted(maps.Keys(o.before)), string(options.Start), string(options.End)
+	if options.Reverse {
+		slices.Reverse(order)
+		lower, upper = upper, lower
+	}
+	for _, key := range order {
+		value, locked := o.read(key, read)
+		if key < lower || upper != "" && key >= upper || value == nil && locked == nil || uint32(len(pairs)) == options.Limit {
+			continue
+		}
+		if options.KeyOnly {
+			value = nil
+		}
+		pairs = append(pairs, txn.Pair{Key: []byte(key), Value: value, Err: locked})
+	}
+	return pairs
+}
+
+// obstacle returns why a prewrite can't lock a key on which its transaction is not committed, or nil.
+func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
+	k, pessimistic := o.before[string(m.Key)], req.ForUpdateTS > 0
+	newest := k.newest(func(v mvcc.Version) bool { return v.CommitTS > req.StartTS })
+	conflict := &txn.WriteConflictError{StartTS: req.StartTS, Key: m.Key, Primary: req.Primary, Reason: txn.Optimistic,
+		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+	value, _ := o.read(string(m.Key), txn.Read{TS: txn.Latest, IgnoreLocks: true})
+	switch {
+	case k.lockedBy(req.StartTS):
+	case k.rolledBack(req.StartTS):
+		conflict.Reason, conflict.ConflictStartTS, conflict.ConflictCommitTS = txn.SelfRolledBack, req.StartTS, req.StartTS
+		return conflict
+	case m.Check == txn.CheckLock && (k.Lock != nil || newest.CommitTS > 0):
+		return &txn.PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
+	case k.Lock != nil:
+		locked := &txn.KeyIsLockedError{Key: m.Key, Lock: *k.Lock}
+		if pessimistic && m.Check == txn.CheckNothing {
+			locked.Lock.TTL = 0
+		}
+		return locked
+	case pessimistic && m.Check != txn.CheckConflict:
+	case newest.CommitTS > 0:
+		if pessimistic {
+			conflict.Reason = txn.LazyUniquenessCheck
+		}
+		return conflict
+	case value != nil && (m.Op == txn.OpInsert || m.Op == txn.OpCheckNotExists):
+		return &txn.AlreadyExistError{Key: m.Key}
+	}
+	return nil
+}
+
+func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
+	result := got.result.(txn.Prewritten)
+	var want txn.Prewritten
+	var failure error
+	var commits []uint64
+	for _, m := range req.Mutations {
+		if k := got.before[string(m.Key)]; k.committedAt(req.StartTS) > 0 && !k.lockedBy(req.StartTS) {
+			commits = append(commits, k.committedAt(req.StartTS))
+		} else if locked, ok := errors.AsType[*txn.KeyIsLockedError](got.obstacle(req, m)); ok {
+			want.Locked = append(want.Locked, locked)
+		} else {
+			failure = cmp.Or(failure, got.obstacle(req, m))
+		}
+	}
+	if len(commits) > 0 && !(got.diskFailed && got.err != nil && failure != nil) { // a failed read may hide the commit
+		want, failure = txn.Prewritten{}, nil
+		ts := commits[max(0, slices.Index(commits, result.OnePCCommitTS+result.MinCommitTS))] // a wrong client has committed at several
+		if req.OnePC {
+			want.OnePCCommitTS = ts
+		} else if req.AsyncCommit {
+			want.MinCommitTS = ts
+		}
+	}
+	if len(commits) > 0 || failure != nil || want.Locked != nil {
+		byKey := func(a, b *txn.KeyIsLockedError) int { return bytes.Compare(a.Key, b.Key) }
+		slices.SortFunc(want.Locked, byKey)
+		slices.SortFunc(result.Locked, byKey)
+		s.expect(got, []error{failure}, want, got.before)
+		return
+	}
+
+	// Given code makes the locks and the timestamps. It must have been called for all keys.
+	after := maps.Clone(got.before)
+	var changed []string
+	for _, m := range req.Mutations {
+		key := string(m.Key)
+		if k := got.before[key]; m.Op != txn.OpCheckNotExists && (!k.lockedBy(req.StartTS) || k.Lock.Kind == mvcc.KindPessimistic) {
+			after[key], changed = got.after[key], append(changed, key)
+		}
+	}
+	s.expect(got, nil, txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}, after)
+	for _, key := range changed {
+		k := got.after[key]
+		if got.err == nil && k.at(result.OnePCCommitTS).StartTS != req.StartTS && (!k.lockedBy(req.StartTS) || k.Lock.Kind == mvcc.KindPessimistic) {
+			s.Check(false, "the key "+key+" is locked, or committed in one phase", "%s", k.lines(key))
+		}
+	}
+}
+
+func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
+	k := o.before[key]
+	l := k.Lock
+	switch {
+	case commitTS <= start || commitTS > txn.MaxTimestamp:
+		return k, txn.ErrBadTimestamp
+	case !k.lockedBy(start) && k.committedAt(start) > 0:
+		return k, nil
+	case !k.lockedBy(start):
+		return k, &txn.TxnLockNotFoundError{StartTS: start, Key: []byte(key)}
+	case commitTS < l.MinCommitTS:
+		return k, &txn.CommitTSExpiredError{StartTS: start, CommitTS: commitTS, MinCommitTS: l.MinCommitTS, Key: []byte(key)}
+	}
+	w := mvcc.Write{Kind: mvcc.KindLock, StartTS: start, LastChange: l.LastChange}
+	if l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete {
+		w = mvcc.Write{Kind: l.Kind, StartTS: start, ShortValue: l.ShortValue}
+	}
+	w.OverlappedRollback = k.at(commitTS).Kind == mvcc.KindRollback && (l.AsyncCommit || o.after[key].at(commitTS).OverlappedRollback)
+	k.Lock = nil
+	return k.with(commitTS, w), nil
+}
+
+func (o outcome) rollback(key string, start uint64) (keyState, error) {
+	k := o.before[key]
+	own := k.lockedBy(start)
+	if ts := k.committedAt(start); ts > 0 && !own {
+		return k, &txn.CommittedError{StartTS: start, CommitTS: ts, Key: []byte(key)}
+	}
+	if own {
+		if k.Lock.Kind == mvcc.KindPut && k.Lock.ShortValue == nil {
+			k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == start })
+		}
+		k.Lock = nil
+	}
+	w := k.at(start)
+	switch {
+	case k.rolledBack(start):
+	case w.Kind != 0:
+		w.OverlappedRollback = true
+	case k.Lock != nil, own && o.after[key].at(start).LastChange.Records == 0:
+		w = mvcc.Write{Kind: mvcc.KindRollback, StartTS: start}
+	default:
+		last, _ := o.reader.LastChange(mvcc.NewKey([]byte(key)), start)
+		w = mvcc.Write{Kind: mvcc.KindRollback, StartTS: start, LastChange: last}
+	}
+	return k.with(start, w), nil
+}
+
+func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) {
+	k := o.before[key]
+	for start, commitTS := range ended {
+		switch {
+		case !k.lockedBy(start):
+		case commitTS == 0:
+			return o.rollback(key, start)
+		case k.Lock.Kind == mvcc.KindPessimistic && start < commitTS && commitTS <= txn.MaxTimestamp:
+			k.Lock = nil
+		default:
+			return o.commit(key, start, commitTS)
+		}
+	}
+	return k, nil
+}
+
+func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
+	key, start, caller := string(req.Primary), req.StartTS, req.CallerStartTS
+	k := o.before[key]
+	l := k.Lock
+	mismatch := l != nil && req.VerifyIsPrimary && string(l.Primary) != key
+	rollBack := func(action txn.Action) (txn.Status, keyState, error) {
+		k, err := o.rollback(key, start)
+		return txn.Status{Action: action}, k, err
+	}
+	if !k.lockedBy(start) || mismatch && l.Kind == mvcc.KindPessimistic && !req.ResolvingPessimisticLock {
+		switch {
+		case k.rolledBack(start) || k.committedAt(start) > 0:
+			return txn.Status{CommitTS: k.committedAt(start)}, k, nil
+		case !req.RollbackIfNotExist:
+			return txn.Status{}, k, &txn.TxnNotFoundError{StartTS: start, Primary: req.Primary}
+		case req.ResolvingPessimisticLock:
+			return txn.Status{Action: txn.LockNotExistDoNothing}, k, nil
+		}
+		return rollBack(txn.LockNotExistRollback)
+	}
+	switch expired := req.CurrentTS > second; {
+	case mismatch:
+		return txn.Status{}, k, &txn.PrimaryMismatchError{Key: req.Primary, Lock: *l}
+	case l.AsyncCommit && !req.ForceSyncCommit, !expired && caller != txn.Latest && (caller == 0 || l.MinCommitTS == 0):
+		return txn.Status{Lock: l}, k, nil
+	case expired && l.Kind == mvcc.KindPessimistic && req.ResolvingPessimisticLock:
+		k.Lock = nil
+		return txn.Status{Action: txn.TTLExpirePessimisticRollback}, k, nil
+	case expired:
+		return rollBack(txn.TTLExpireRollback)
+	case caller != txn.Latest && l.MinCommitTS <= caller:
+		pushed := *l
+		pushed.MinCommitTS = caller + 1
+		if got := o.after[key].Lock; got != nil && caller < got.MinCommitTS && got.MinCommitTS <= max(caller, req.CurrentTS)+1 {
+			pushed.MinCommitTS = got.MinCommitTS // a higher one would keep the transaction waiting for its timestamp
+		}
+		k.Lock = &pushed
+	}
+	return txn.Status{Action: txn.MinCommitTSPushed, Lock: k.Lock}, k, nil
+}

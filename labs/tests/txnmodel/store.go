@@ -1,0 +1,234 @@
+// The store under test: running a command, and comparing what it has done.
+
+package txnmodel
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/spy"
+)
+
+// Rules are the rules of a handout, by the command that breaks them. A command without a rule is not checked.
+type Rules struct {
+	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve explain.Rule
+
+	Reported explain.Rule // errors of the storage, and all that commands have in common
+}
+
+// keyState is all that is stored of a key.
+type keyState struct {
+	Lock    *mvcc.Lock
+	Records []mvcc.Version // the newest first
+	Values  []longValue    // the newest first
+}
+
+type longValue struct {
+	StartTS uint64
+	Value   []byte
+}
+
+// state is what is stored, by the user's key. Its slices and locks are immutable.
+type state map[string]keyState
+
+type store struct {
+	explain.History
+	c      *explain.Case
+	rules  Rules
+	engine engine.Engine
+	snap   engine.Snapshot
+	now    state
+}
+
+// outcome is what a command has done.
+type outcome struct {
+	result        any
+	err           error
+	diskFailed    bool
+	before, after state
+	reader        *mvcc.Reader // of before
+}
+
+func newStore(c *explain.Case, rules Rules) *store {
+	s := &store{History: explain.History{T: c, Rule: rules.Reported}, c: c, rules: rules, now: state{}}
+	var err error
+	s.engine, err = mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
+	s.Must("opening an engine", err)
+	s.load()
+	return s
+}
+
+// load takes a new snapshot and reads all of it.
+func (s *store) load() {
+	snap, err := s.engine.Snapshot()
+	s.Must("a snapshot", err)
+	s.snap, s.now = snap, state{}
+	change := func(key mvcc.Key, f func(*keyState)) (bool, error) {
+		user, err := key.User()
+		k := s.now[string(user)]
+		f(&k)
+		s.now[string(user)] = k
+		return true, err
+	}
+	s.Must("reading the locks", mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
+		return change(key, func(k *keyState) { k.Lock = l })
+	}))
+	s.Must("reading the write records", mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		return change(key, func(k *keyState) { k.Records = append(k.Records, v) })
+	}))
+	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
+	s.Must("an iterator", err)
+	for ok := it.First(); ok; ok = it.Next() {
+		key, _ := mvcc.KeyOf(engine.Default, it.Key())
+		_, err := change(key, func(k *keyState) {
+			k.Values = append(k.Values, longValue{^binary.BigEndian.Uint64(it.Key()[len(key):]), slices.Clone(it.Value())})
+		})
+		s.Must("reading the long values", err)
+	}
+	s.Must("closing the iterator", it.Close())
+}
+
+// run runs a command and writes its batch. If the command has a rule, it passes the outcome to check. input has the arguments.
+func (s *store) run(rule explain.Rule, line string, input any, command func(engine.Snapshot) (any, *engine.Batch, error), check func(outcome)) {
+	disk := &spy.Snapshot{Snapshot: s.snap, Once: true}
+	if rule.ID != "" && s.c.OneIn(10) {
+		disk.FailAt = 1 + s.c.IntN(8)
+		line += fmt.Sprintf("    (read %d of the disk fails)", disk.FailAt)
+	}
+	s.Logf("%s", line)
+	s.Rule = s.rules.Reported
+	unchanged := s.Unchanged("the request", input)
+	result, batch, err := command(disk)
+	unchanged()
+	s.Check(disk.Open == 0, "the command closes its iterators", "%d are open", disk.Open)
+	s.Check(err == nil || batch == nil, "an error leaves no batch", "a batch, and %v", err)
+	got := outcome{result: result, err: err, diskFailed: disk.Failed, before: s.now, reader: mvcc.NewReader(s.snap)}
+	defer got.reader.Close()
+	if batch != nil && batch.Len() > 0 {
+		s.Must("writing the batch", s.engine.Write(batch, engine.Buffered))
+		s.load()
+	}
+	if got.after = s.now; rule.ID != "" {
+		s.Rule = rule
+		check(got)
+	}
+}
+
+// expect checks that a command has failed with one of errs. If there are none, it must have this result and leave these records.
+func (s *store) expect(got outcome, errs []error, result any, after state) {
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if got.diskFailed { // the right answer is fine, too: another key may have decided it
+		if s.Rule = s.rules.Reported; errors.Is(got.err, spy.ErrDisk) {
+			errs = []error{spy.ErrDisk}
+		}
+	}
+	if len(errs) > 0 {
+		var wants []string
+		for _, err := range errs {
+			wants = append(wants, errorText(err))
+		}
+		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(slices.Compact(wants), " or "), "%s", errorText(got.err))
+		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
+		return
+	}
+	if got.err != nil || !reflect.DeepEqual(result, got.result) {
+		want := cmp.Or(text(result), "no error, and an empty result")
+		s.Check(got.err == nil, want, "%s", errorText(got.err))
+		s.Check(text(got.result) == text(result), want, "%s", cmp.Or(text(got.result), "an empty result"))
+	}
+	for _, key := range slices.Sorted(maps.Keys(union(after, got.after))) {
+		if !reflect.DeepEqual(after[key], got.after[key]) {
+			want, has := after[key].lines(key), got.after[key].lines(key)
+			s.Check(want == has, want, "%s", has)
+		}
+	}
+}
+
+func union(a, b state) state {
+	both := maps.Clone(a)
+	maps.Copy(both, b)
+	return both
+}
+
+// lines returns one line for each record.
+func (k keyState) lines(key string) string {
+	lines := []string{"the key " + key + " has"}
+	if k.Lock != nil {
+		lines = append(lines, "the lock "+text(k.Lock))
+	}
+	for _, r := range k.Records {
+		lines = append(lines, fmt.Sprintf("at %d the record %s", r.CommitTS, text(r.Write)))
+	}
+	for _, v := range k.Values {
+		lines = append(lines, "the long value "+text(v))
+	}
+	if len(lines) == 1 {
+		return lines[0] + " nothing"
+	}
+	return strings.Join(lines, "\n  ")
+}
+
+// errorText returns an error of the contracts with all of its fields. It may be wrapped.
+func errorText(err error) string {
+	if err == nil {
+		return "no error"
+	}
+	for _, known := range []error{spy.ErrDisk, txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp} {
+		if errors.Is(err, known) {
+			return "error: " + known.Error()
+		}
+	}
+	if typed := scripttest.Typed(err); typed != nil {
+		v := reflect.ValueOf(typed).Elem()
+		return v.Type().Name() + text(v.Interface())
+	}
+	return explain.Error(err)
+}
+
+// text returns a value without its fields that are zero. Of a LastChange it leaves out the estimate.
+func text(value any) string {
+	switch v := value.(type) {
+	case nil:
+		return ""
+	case error:
+		return errorText(v)
+	case []byte:
+		return explain.Bytes(v)
+	case mvcc.LastChange:
+		return fmt.Sprint("at ", v.CommitTS)
+	}
+	var parts []string
+	switch v := reflect.ValueOf(value); v.Kind() {
+	case reflect.Pointer:
+		return text(v.Elem().Interface())
+	case reflect.Slice:
+		for i := range v.Len() {
+			parts = append(parts, text(v.Index(i).Interface()))
+		}
+		return strings.Join(parts, " ")
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Field(i); f.CanInterface() && !f.IsZero() && text(f.Interface()) != "" {
+				parts = append(parts, v.Type().Field(i).Name+": "+text(f.Interface()))
+			}
+		}
+		if parts == nil {
+			return ""
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	}
+	return fmt.Sprint(value)
+}
