@@ -17,10 +17,11 @@ import (
 
 // swarm is what a seed has chosen.
 type swarm struct {
-	victim  uint64
-	faults  []func(*Cluster, *process) // each as often as it is likely
-	pause   time.Duration              // the longest time between two faults
-	longest time.Duration              // the longest hold
+	victim   uint64
+	faults   []func(*Cluster, *process) // each as often as it is likely
+	pause    time.Duration              // the longest time between two faults
+	slowAdds int                        // of four new peers, this many get their first snapshot late
+	longest  time.Duration              // the longest hold
 }
 
 // aimedFaults are the faults that a seed chooses from. The process is the victim.
@@ -33,7 +34,6 @@ var aimedFaults = []func(*Cluster, *process){
 	func(c *Cluster, p *process) { c.holdFor(p, holdLookup, 0) },
 	(*Cluster).crashVictim,
 	(*Cluster).isolateVictim,
-	(*Cluster).addSlowly,
 	func(c *Cluster, p *process) { c.transferTo(c.randomRegion(), p) },
 	func(c *Cluster, p *process) {
 		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "healthy")})
@@ -48,7 +48,7 @@ func choose[T any](c *Cluster, choices ...T) T { return choices[c.rnd.IntN(len(c
 func (c *Cluster) drawSwarm() {
 	o := &c.opts
 	s := swarm{victim: choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)), pause: choose(c, 3*tick, 6*tick, 12*tick),
-		longest: choose(c, 30*tick, 100*tick, 200*tick)}
+		longest: choose(c, 50*tick, 200*tick, 200*tick), slowAdds: c.rnd.IntN(4)}
 	for len(s.faults) == 0 {
 		for _, fault := range aimedFaults {
 			for range choose(c, 0, 1, 3) {
@@ -59,7 +59,7 @@ func (c *Cluster) drawSwarm() {
 	c.swarm, c.scheduler.patrols = s, c.rnd.IntN(6) == 0
 
 	l, r := &o.Limits, &o.Raft
-	l.CompactEntries = cmp.Or(l.CompactEntries, choose[uint64](c, 3, 8, 30, 1000))
+	l.CompactEntries = cmp.Or(l.CompactEntries, choose[uint64](c, 3, 10, 100, 1000))
 	l.MaxLagEntries = cmp.Or(l.MaxLagEntries, l.CompactEntries*choose[uint64](c, 1, 2, 20))
 	l.MaxSnapshots = cmp.Or(l.MaxSnapshots, choose(c, 0, 0, 1, 16))
 	l.MaxUninitialized = cmp.Or(l.MaxUninitialized, choose(c, 0, 0, 0, 2))
@@ -89,9 +89,21 @@ func (c *Cluster) aimedFault() {
 	}
 }
 
+// laggingRegion returns a random region, and prefers those that the victim has not got yet. A change is most interesting there.
+func (c *Cluster) laggingRegion() (id uint64) {
+	for range 3 {
+		id = c.randomRegion()
+		_, member := c.model.regions[id].state().region.PeerOn(c.swarm.victim)
+		if member && !c.process(c.swarm.victim).replica(id).exists {
+			break
+		}
+	}
+	return id
+}
+
 // splitOnce splits a region at one key, as long as there are fewer than Options.MaxRegions.
 func (c *Cluster) splitOnce() {
-	leader := c.leader(c.randomRegion())
+	leader := c.leader(c.laggingRegion())
 	if leader == nil || len(c.model.ordered) >= c.opts.MaxRegions {
 		return
 	}
@@ -152,6 +164,9 @@ func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 	v := &leader.view
 	switch peer, member := v.Region.PeerOn(p.id); {
 	case !member:
+		if p.id == c.swarm.victim && c.rnd.IntN(4) < c.swarm.slowAdds {
+			c.holdFor(p, holdStream, leader.id)
+		}
 		c.changePeer(leader, c.either("learner", "learner", "add"), c.newPeer(p.id))
 	case leader.p == p:
 		c.transferLeader(leader.id)
@@ -159,18 +174,6 @@ func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 		c.changePeer(leader, "add", peer)
 	case len(v.Region.Peers) > 2:
 		c.changePeer(leader, "remove", peer)
-	}
-}
-
-// addSlowly gives the victim a peer whose first snapshot is outdated when it arrives.
-func (c *Cluster) addSlowly(p *process) {
-	leader := c.leader(c.randomRegion())
-	if leader == nil {
-		return
-	}
-	if _, member := leader.view.Region.PeerOn(p.id); !member {
-		c.holdFor(p, holdStream, leader.id)
-		c.changePeer(leader, "learner", c.newPeer(p.id))
 	}
 }
 
