@@ -170,14 +170,15 @@ func (s *Store) currentRegion(current *region.Region) {
 }
 
 // unknownRegion destroys a peer in the next turn if its region was merged into another one (ReplacedBy). The peer stays while
-// another peer of this store may still need its data, to apply that merge.
+// another peer of this store may still need its data, to apply that merge. A holder without data doesn't count: it has no log to apply,
+// and may itself wait for these keys.
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
 		return
 	}
 	p.unknown = true
-	needed := func(holder region.Region) bool { return s.peer(holder.ID) != nil || s.lacksSplit(p, &holder) }
+	needed := func(holder region.Region) bool { return s.slot(holder.ID).state == normal || s.lacksSplit(p, &holder) }
 	if p.ReplacedBy(e.Holders) && !s.targetMayCommit(p.Merging()) && !slices.ContainsFunc(e.Holders, needed) {
 		s.removeStale(p)
 	}
@@ -194,10 +195,10 @@ func (s *Store) targetMayCommit(m *replica.Merging) bool {
 
 // lacksSplit reports whether holder, a region that has keys of p, may have been split off from the target after the merge, while
 // the target's peer here has applied neither the merge nor the split. It assumes so if holder has a member on this store, and a
-// local peer other than p, whose region still exists, may lag.
+// local peer with data other than p, whose region still exists, may lag.
 func (s *Store) lacksSplit(p *peer, holder *region.Region) bool {
 	_, member := holder.PeerOn(s.cfg.StoreID)
-	return member && slices.ContainsFunc(s.peers, func(o *peer) bool { return o != p && !o.unknown && o.MayLag() })
+	return member && slices.ContainsFunc(s.peers, func(o *peer) bool { return o != p && o.Initialized() && !o.unknown && o.MayLag() })
 }
 
 // removeStale makes the next turn destroy a peer that another store or the scheduler has proved to be removed.

@@ -228,6 +228,24 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	assert.Zero(t, s3.Core.Stats().Peers)
 }
 
+// The peer of region 1 has missed a split and its own merge. The peer of region 2 can get no snapshot while the other has its keys.
+func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader, s := c.Elect(1), c.Store(4)
+	require.True(t, askForVote(s, 1, 24, 1))
+	change(leader, addNode, storetest.Peer(1, 4))
+	c.Tick(5)
+	c.Isolate(s)
+	c.Tick(110)
+	newer := region.Epoch{ConfVer: 2, Version: 9}
+	s.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{
+		{ID: 3, Epoch: newer, Range: region.Range{End: []byte("g")}},
+		{ID: 2, Epoch: newer, Range: region.Range{Start: []byte("g")}, Peers: []region.Peer{storetest.Peer(2, 4)}},
+	}})
+	c.Run()
+	assert.True(t, s.View(1).Removed)
+}
+
 // A reader may have checked the lease long before. It must find another view once the keys are gone, however they go.
 func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
