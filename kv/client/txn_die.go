@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 )
 
 // CommitPhase is a phase of a two-phase commit.
@@ -16,7 +17,7 @@ const (
 	CommitPrimary                        // the primary is committed, and so is the transaction; other clients commit the other keys
 )
 
-var errDied = errors.New("the client has died")
+var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
 // CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had been killed there. It returns nil
 // if the commit got that far, and otherwise the errors of Commit. The transaction has ended in any case.
@@ -34,7 +35,7 @@ type mortalStores struct {
 	diesAfter CommitPhase // 0: never
 }
 
-// CommitPrimary implements percolator.Cluster. After an unknown error here, a transaction leaves its locks as they are.
+// CommitPrimary implements percolator.Cluster. After ErrUndetermined, a transaction leaves its locks as they are.
 func (s *mortalStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
 	switch s.diesAfter {
 	case Prewrite:

@@ -76,7 +76,7 @@ type simulation struct {
 func (s *simulation) run() {
 	random := s.newRandom()
 	s.startRandomCluster(random)
-	faultTime := oneOf[time.Duration](random, 10, 10, 15, 15, 20, 40) * time.Second
+	faultTime := oneOf[time.Duration](random, 8, 8, 12, 12, 15, 30) * time.Second
 	s.maxFault = faultTime * 2 / 3
 	ctx, cancel := context.WithTimeout(s.ctx, faultTime)
 	defer cancel()
@@ -95,7 +95,7 @@ func (s *simulation) run() {
 
 // startRandomCluster starts a cluster whose limits are so small that a short run reaches them.
 func (s *simulation) startRandomCluster(random *rand.Rand) {
-	stores, balancing := oneOf(random, 3, 4, 4, 5), balance.Options{DownAfter: oneOf(random, 0, 21*time.Second)}
+	stores, balancing := oneOf(random, 3, 4, 4, 5), balance.Options{DownAfter: oneOf(random, 0, 15*time.Second)}
 	cfg := Config{
 		ReadMode:      oneOf(random, raft.ReadLease, raft.ReadQuorum),
 		LogEntries:    oneOf[uint64](random, 8, 32, 128, 0),
