@@ -341,6 +341,7 @@ func (n *Node) serve(s storage, p ports) {
 }
 
 func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
+	handler = http.NewCrossOriginProtection().Handler(handler) // a website must not inject faults into the stores of its visitor
 	page := &http.Server{
 		Handler: handler, ReadHeaderTimeout: listener.HandshakeTimeout, ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelWarn),
 	}
