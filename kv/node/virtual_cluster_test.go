@@ -93,6 +93,7 @@ func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log
 			c.running.Wait()
 			c.stopScheduler()
 			time.Sleep(time.Minute) // gRPC ends some goroutines by a timer
+			synctest.Wait()
 			log = c.logText.String()
 		}()
 		test(c)

@@ -101,5 +101,6 @@
 //
 // Scheduler: it gets the reports of leaders late or never. So clients and stores get outdated answers.
 //
-// The simulation has no goroutines, sockets, encodings of messages or real engines.
+// The simulation has no goroutines, sockets, encodings of messages or real engines. The simulation of whole nodes has them: see
+// doc/whole-nodes.md.
 package sim

@@ -13,6 +13,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -155,7 +156,7 @@ type fileWriter struct {
 
 // Write implements Writer.
 func (f *fileWriter) Write(p []byte) (int, error) {
-	n, err := f.file.Write(p)
+	n, err := f.file.Write(bytes.Clone(p)) // a vfs.File may overwrite its input
 	f.unsynced += n
 	if err == nil && f.unsynced >= flushBytes {
 		f.unsynced = 0

@@ -3,7 +3,6 @@
 package snapshot
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -88,12 +87,12 @@ type faultyFile struct {
 func (f *faultyFile) Write(p []byte) (int, error) {
 	if err := f.fs.step("write"); err != nil {
 		if f.fs.short {
-			n, _ := f.File.Write(bytes.Clone(p[:len(p)/2]))
+			n, _ := f.File.Write(p[:len(p)/2])
 			return n, err
 		}
 		return 0, err
 	}
-	return f.File.Write(bytes.Clone(p)) // with the race detector, pebble's file overwrites its input
+	return f.File.Write(p)
 }
 
 func (f *faultyFile) Sync() error {
