@@ -170,6 +170,7 @@ func (cluster *testCluster) count(call string) int {
 type fakePD struct {
 	pdpb.UnimplementedPDServer
 	cluster *testCluster
+	held    uint64 // the safe point of the collector
 }
 
 func header() *pdpb.ResponseHeader { return &pdpb.ResponseHeader{ClusterId: clusterID} }

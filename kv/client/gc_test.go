@@ -13,11 +13,12 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// UpdateServiceGCSafePoint holds nothing back.
+// UpdateServiceGCSafePoint holds nothing back, and never goes back.
 func (f *fakePD) UpdateServiceGCSafePoint(
 	_ context.Context, q *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
-	return &pdpb.UpdateServiceGCSafePointResponse{Header: header(), MinSafePoint: q.SafePoint}, nil
+	f.held = max(f.held, q.SafePoint)
+	return &pdpb.UpdateServiceGCSafePointResponse{Header: header(), MinSafePoint: f.held}, nil
 }
 
 func (f *fakePD) UpdateGCSafePoint(_ context.Context, q *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
@@ -46,6 +47,10 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		require.Len(t, cluster.locks(), 1)
 		assert.Equal(t, "b", string(cluster.locks()[0].Key))
 		assert.Equal(t, "new", get(t, begin(t, others), "x"))
+
+		safePoint, err = others.CollectGarbage(t.Context(), dead.StartTS())
+		require.NoError(t, err)
+		assert.Less(t, safePoint, live.StartTS(), "the scheduler remembers the first request, but this scan doesn't see the live lock")
 
 		live.Rollback()
 		time.Sleep(time.Second)
