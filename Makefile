@@ -84,8 +84,11 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 		$(GO) test -C "$${file%/*}" -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(or $(TIME),10s) </dev/null || exit 1; \
 	done
 
-# Without a C compiler for macOS this leaves out the badger engine.
+# Without a C compiler for macOS, vet skips the files that need cgo. So we look up the system calls that they use.
 macos: ## vet all modules for macOS, tests included
+	@for name in $$(git grep -l '^//go:build cgo' -- '*.go' | xargs grep -ohE '(unix|syscall)\.[A-Z][[:alnum:]_]*' | sed 's|^unix|golang.org/x/sys/unix|' | sort -u); do \
+		GOOS=darwin GOARCH=arm64 $(GO) doc -c "$$name" >/dev/null 2>&1 || { echo "macOS has no $$name" >&2; exit 1; }; \
+	done
 	@for mod in $$(git ls-files go.mod '*/go.mod'); do \
 		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" ./... || exit 1; \
 	done

@@ -206,7 +206,8 @@ func replaceLog(t *testing.T, e *Engine, f *os.File) {
 		var fd int
 		_, err = fmt.Sscan(entry.Name(), &fd)
 		require.NoError(t, err)
-		require.NoError(t, unix.Dup3(int(f.Fd()), fd, unix.O_CLOEXEC))
+		require.NoError(t, unix.Dup2(int(f.Fd()), fd))
+		unix.CloseOnExec(fd)
 		return
 	}
 	t.Fatal("badger has no log file open in", e.dir)
