@@ -60,6 +60,7 @@ type playFlags struct {
 	with    string
 	without string
 	asJSON  bool
+	addr    string
 }
 
 func newPlayCommand() *cobra.Command {
@@ -89,6 +90,7 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores; 1 means a standalone store, the only one that can use badger")
 	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that stores with replicas turn on: "+node.ExtraOptimizations())
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that stores with replicas turn off: "+node.Optimizations())
+	cmd.Flags().StringVar(&f.addr, "prefer-addr", "", "address for the scheduler; if it is empty or in use, any free one")
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print each result as a line of JSON")
 	return cmd
 }
@@ -107,7 +109,7 @@ func runPlay(ctx context.Context, f playFlags, t terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	cfg := play.Config{Dir: dir, Stores: f.stores, Standalone: f.stores == 1, Flags: []string{"--engine", f.engine}}
+	cfg := play.Config{Dir: dir, Stores: f.stores, Standalone: f.stores == 1, Flags: []string{"--engine", f.engine}, PreferredAddr: f.addr}
 	if !cfg.Standalone {
 		cfg.Flags = append(cfg.Flags, "--log-entries", playLogEntries, "--with="+f.with, "--without="+f.without)
 	}

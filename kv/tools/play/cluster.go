@@ -33,6 +33,8 @@ type Config struct {
 	TickInterval time.Duration
 	Balance      balance.Options // of the scheduler
 	Flags        []string        // of "kv serve", for all stores
+
+	PreferredAddr string // of the scheduler; if it is empty or in use, any free one
 }
 
 // Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of one line.
@@ -102,9 +104,15 @@ func New(cfg Config) (*Cluster, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = defaultTick
 	}
-	addr, err := launcher.Reserve()
-	if err != nil {
-		return nil, err
+	var addr *launcher.Address
+	if cfg.PreferredAddr != "" {
+		addr, _ = launcher.ReserveAt(cfg.PreferredAddr)
+	}
+	if addr == nil {
+		var err error
+		if addr, err = launcher.Reserve(); err != nil {
+			return nil, err
+		}
 	}
 	return &Cluster{cfg: cfg, scheduler: addr, failed: make(chan error, 1), stores: map[uint64]*store{}}, nil
 }
