@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -26,7 +26,7 @@ help:
 play: ## run three stores, with a shell and a web page to break them | STORES=1 ENGINE=badger WITH=async-apply
 	@echo "building the server; the first time this takes a few minutes, and names what it compiles"
 	@$(GO) build -v -o bin/kv ./kv
-	@./bin/kv play $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
+	@./bin/kv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
 
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b
 	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM")
@@ -41,6 +41,24 @@ study: labs ## see what each optimization gains and costs | NAME=pipelining FLAG
 test: ## check the tree: format, vet, staticcheck, tests
 	@echo "This takes 2 to 3 minutes on two cores, and up to 12 the first time, when the dependencies are compiled."
 	@$(MAKE) --no-print-directory check unit
+
+## Applications
+
+# Some systems have an ADDR in the environment.
+given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
+
+redis: ## a Redis server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
+	@$(GO) build -C examples -o ../bin/redis ./redis
+	@./bin/redis $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
+
+mongo: ## a MongoDB server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:27018
+	@$(GO) build -C examples -o ../bin/mongo ./mongo
+	@./bin/mongo $(call given,SCHEDULER,-scheduler) $(call given,ADDR,-addr)
+
+orders: ## an order system with and without transactions, under faults | SCHEDULER=host:2379
+	@$(GO) build -o bin/kv ./kv
+	@$(GO) build -C examples -o ../bin/orders ./orders
+	@./bin/orders $(call given,SCHEDULER,-scheduler)
 
 ## The course
 
@@ -96,6 +114,13 @@ macos: ## vet all modules for macOS, tests included
 readme: ## run the README's commands and its client code
 	$(GO) test -count=1 -timeout 60m -v -run '^TestReadme' .
 
+examples: ## the applications, also beside redis-server and mongod | FULL=1
+	$(GO) vet -C examples ./...
+	staticcheck=$$($(GO) tool -n staticcheck) && cd examples && "$$staticcheck" ./...
+	$(GO) test -C examples -count=1 -timeout 60m ./redis $(if $(FULL),-commands 100000 -operations 6000)
+	$(GO) test -C examples -count=1 -timeout 60m ./mongo $(if $(FULL),-commands 40000 -transfers 2000)
+	$(GO) test -C examples -count=1 -timeout 60m ./orders $(if $(FULL),-real-time)
+
 ## Faults
 
 sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
@@ -141,6 +166,9 @@ shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
 bench: ## throughput, latency and CPU of each layer, beside etcd's
 	cd kv/tests/bench && $(GO) test -run '^$$' -bench . ./...
 	cd raft/bench && $(GO) test -run '^$$' -bench . ./...
+
+redis-bench: ## redis-benchmark on three stores, beside redis-server
+	cd examples/redis && $(GO) test -timeout 40m -run '^TestBenchmarkTable$$' -table
 
 ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32
 	cd kv/tests/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""

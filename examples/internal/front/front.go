@@ -1,0 +1,132 @@
+// Package front is what the Redis and MongoDB fronts share: their flags, their connection to a cluster, and their listener.
+//
+// A front is a server without data of its own. It translates another system's protocol into transactions.
+package front
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"tinykv/kv/client"
+)
+
+const (
+	// connectTimeout bounds the first request to the scheduler.
+	connectTimeout = 5 * time.Second
+	// writeTimeout bounds the wait for a client that doesn't read its replies.
+	writeTimeout = time.Minute
+)
+
+// Server serves one protocol.
+type Server interface {
+	// ServeConn answers the requests of one connection until it fails or ends.
+	ServeConn(ctx context.Context, conn net.Conn)
+	// Sweep does one step of the server's background work, and reports whether more is due.
+	Sweep(ctx context.Context) (more bool, err error)
+}
+
+// Main runs a front until it is interrupted. port is its default port. try is a command for users, with %s for the port.
+func Main(name, port, try string, newServer func(*client.Client) Server) {
+	log.SetFlags(0)
+	log.SetPrefix(name + ": ")
+	scheduler := flag.String("scheduler", "127.0.0.1:2379", "`address` of the cluster's scheduler")
+	addr := flag.String("addr", "127.0.0.1:"+port, "`address` to listen on; there is no authentication")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		log.Fatalf("unexpected argument %q: -help lists the flags", flag.Arg(0))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	c, err := Connect(ctx, *scheduler)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	listener, err := net.Listen("tcp", *addr)
+	if err != nil {
+		log.Fatalf("%v: choose another address with -addr, or with ADDR= for make", err)
+	}
+	_, port, _ = net.SplitHostPort(listener.Addr().String())
+	fmt.Printf("ready addr=%s scheduler=%s\n", listener.Addr(), *scheduler)
+	fmt.Printf("There is no authentication: every program that reaches this address can read and change the data.\n")
+	fmt.Printf("Try:  "+try+"\nctrl-C stops this front. The data stays in the cluster.\n", port)
+	Serve(ctx, listener, newServer(c))
+}
+
+// Connect returns a client of a cluster whose scheduler has answered.
+func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
+	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Batch: true, Connections: 1})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	txn, err := c.Begin(ctx)
+	if err != nil {
+		_ = c.Close()
+		return nil, fmt.Errorf("no cluster answers at %s: run `make play` in another terminal, or name a scheduler with "+
+			"-scheduler, or with SCHEDULER= for make (%w)", scheduler, err)
+	}
+	txn.Rollback()
+	return c, nil
+}
+
+// Serve accepts connections and sweeps until ctx ends. Then it closes the listener and all connections.
+func Serve(ctx context.Context, listener net.Listener, s Server) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	context.AfterFunc(ctx, func() { listener.Close() })
+	running.Go(func() {
+		for ctx.Err() == nil {
+			more, err := s.Sweep(ctx)
+			if err != nil && ctx.Err() == nil {
+				log.Printf("sweep, will try again: %v", err)
+			}
+			if !more || err != nil {
+				pause(ctx)
+			}
+		}
+	})
+	for {
+		conn, err := listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // such as too many open files
+			log.Print(err)
+			pause(ctx)
+		default:
+			running.Go(func() {
+				defer conn.Close()
+				defer context.AfterFunc(ctx, func() { conn.Close() })()
+				s.ServeConn(ctx, timedConn{conn})
+			})
+		}
+	}
+}
+
+func pause(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Second):
+	}
+}
+
+// timedConn gives each write a deadline.
+type timedConn struct{ net.Conn }
+
+func (c timedConn) Write(b []byte) (int, error) {
+	if err := c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(b)
+}

@@ -1,0 +1,123 @@
+// Package testcluster starts what the tests of the examples need: clusters of real processes, fronts, and the servers that the
+// fronts are compared with.
+package testcluster
+
+import (
+	"context"
+	"net"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"tinykv/examples/internal/front"
+	"tinykv/kv/client"
+	"tinykv/kv/sys/launcher"
+	"tinykv/kv/tools/play"
+)
+
+// Patience bounds every wait of a test. Only a failing test waits that long.
+const Patience = 2 * time.Minute
+
+var build = sync.OnceValues(func() (string, error) {
+	program, err := filepath.Abs("../../bin/kv")
+	if err != nil {
+		return "", err
+	}
+	return program, launcher.Build(context.Background(), "../..", program, "./kv")
+})
+
+// Program builds the server if it is out of date, and returns its path.
+func Program(t testing.TB) string {
+	program, err := build()
+	require.NoError(t, err)
+	return program
+}
+
+// Cluster is a cluster that lives until its test ends.
+type Cluster struct {
+	*play.Cluster
+	Client *client.Client
+}
+
+// Start starts a cluster. With one store it is a standalone store.
+func Start(t testing.TB, stores int) Cluster {
+	cfg := play.Config{Dir: t.TempDir(), Stores: stores, Standalone: stores == 1, Program: launcher.Program{Command: []string{Program(t)}}}
+	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	defer cancel()
+	cluster, err := play.Start(ctx, cfg)
+	require.NoError(t, err)
+	t.Cleanup(cluster.Close)
+	c, err := front.Connect(ctx, cluster.SchedulerAddr())
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	return Cluster{cluster, c}
+}
+
+// KillLeader kills the store that leads the first region.
+func (c Cluster) KillLeader(ctx context.Context) error {
+	info, _, err := c.Client.Scheduler().Region(ctx, nil)
+	if err != nil {
+		return err
+	}
+	return c.Kill(info.Leader.StoreID)
+}
+
+// LosingClient returns a client whose commits take effect, but whose replies are lost. It calls lost after each of them.
+func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
+	lose := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, req, reply, conn, opts...)
+		if path.Base(method) != "KvPrewrite" {
+			return err
+		}
+		lost()
+		return status.Error(codes.Unavailable, "the test has lost the reply")
+	}
+	losing, err := client.New(client.Options{
+		Scheduler: []string{c.SchedulerAddr()}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(lose)},
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { losing.Close() })
+	return losing
+}
+
+// Serve runs a front in this process until the test ends, and returns its address.
+func Serve(t testing.TB, s front.Server) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() { front.Serve(t.Context(), listener, s) })
+	t.Cleanup(serving.Wait)
+	return listener.Addr().String()
+}
+
+// StartOriginal runs redis-server or mongod until the test ends, and returns its address. The test is skipped if the program isn't
+// installed. dirFlag is the program's flag for its data directory.
+func StartOriginal(t testing.TB, program, dirFlag string, args ...string) string {
+	if _, err := exec.LookPath(program); err != nil {
+		t.Skipf("this test needs %s in the PATH", program)
+	}
+	addr, err := launcher.Reserve()
+	require.NoError(t, err)
+	t.Cleanup(addr.Release)
+	_, port, _ := net.SplitHostPort(addr.String())
+	dir := t.TempDir()
+	process, err := launcher.Start(launcher.Program{Command: []string{program}}, filepath.Join(dir, "log"),
+		append(args, dirFlag, dir, "--port", port)...)
+	require.NoError(t, err)
+	t.Cleanup(process.Kill)
+	require.Eventually(t, func() bool {
+		conn, err := net.Dial("tcp", addr.String())
+		return err == nil && conn.Close() == nil
+	}, Patience, 20*time.Millisecond, "%s doesn't listen on %s", program, addr)
+	return addr.String()
+}

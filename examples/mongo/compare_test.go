@@ -1,0 +1,248 @@
+// Generated commands go to the front and to mongod, and the results must be the same.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"tinykv/examples/internal/testcluster"
+)
+
+var (
+	commandCount = flag.Int("commands", 2000, "how many generated commands are compared with mongod")
+	seed         = flag.Uint64("seed", 1, "of the generated commands")
+)
+
+// generator draws commands. It has few names and values, so that filters often match.
+type generator struct{ *rand.Rand }
+
+func pick[T any](g generator, items ...T) T { return items[g.IntN(len(items))] }
+
+func (g generator) scalar() any {
+	if g.IntN(4) > 0 {
+		return pick[any](g, int32(0), int32(1), int32(2), int64(1), 1.0, 2.5, int32(-1), "a", "ab", "B", "", nil, true)
+	}
+	return pick[any](g, int32(math.MaxInt32), int64(math.MaxInt64), int64(1<<53+1), float64(1<<53), math.NaN(), math.Inf(-1), "a\x00", false,
+		bson.DateTime(-5), bson.DateTime(7), bson.ObjectID{1}, bson.Binary{Data: []byte("zz")}, bson.Binary{Data: []byte("aaa")}, bson.Timestamp{T: 1})
+}
+
+func (g generator) value(depth int) any {
+	switch kind := g.IntN(5); {
+	case depth > 0 && kind == 0:
+		return g.document(depth - 1)
+	case depth > 0 && kind == 1:
+		return g.list(0, func() any { return g.value(depth - 1) })
+	}
+	return g.scalar()
+}
+
+func (g generator) list(least int, item func() any) bson.A {
+	list := bson.A{}
+	for range least + g.IntN(3) {
+		list = append(list, item())
+	}
+	return list
+}
+
+func (g generator) document(depth int) bson.D {
+	doc := bson.D{}
+	for _, i := range g.Perm(3)[:g.IntN(4)] {
+		doc = append(doc, bson.E{Key: "abc"[i : i+1], Value: g.value(depth)})
+	}
+	return doc
+}
+
+func (g generator) id() any {
+	if g.IntN(4) > 0 {
+		return int32(g.IntN(12))
+	}
+	// No fractions: for a duplicate one in a clustered collection, mongod 8 has an internal error.
+	return pick[any](g, 1.0, int64(2), "a", "ab", nil, true, document("a", int32(1)), bson.ObjectID{1}, bson.DateTime(7))
+}
+
+func (g generator) path() string {
+	return pick(g, "a", "b", "c", "a", "b", "a.b", "b.a", "c.c", "a.b.c", "a.0", "b.1", "a.0.b", "a.b.1")
+}
+
+func (g generator) operators(operand func() any) bson.D {
+	switch op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all", "$exists", "$size", "$regex", "$not", "range"); op {
+	case "$in", "$nin", "$all":
+		return document(op, g.list(0, operand))
+	case "$exists":
+		return document(op, pick[any](g, true, false, int32(0), int32(1)))
+	case "$size":
+		return document(op, int32(g.IntN(3)))
+	case "$regex":
+		return document(op, pick(g, "^a", "b", "^$", "a.+"), "$options", pick(g, "", "i"))
+	case "$not":
+		return document(op, g.operators(operand))
+	case "range":
+		return document("$gt", operand(), "$lte", operand())
+	default:
+		return document(op, operand())
+	}
+}
+
+func (g generator) filter(depth int) bson.D {
+	operand := func() any { return g.value(1) }
+	switch kind := g.IntN(12); {
+	case kind == 0:
+		return bson.D{}
+	case kind == 1:
+		return document("_id", g.id())
+	case kind == 2:
+		return document("_id", g.operators(g.id))
+	case kind == 3:
+		return document(g.path(), pick[any](g, operand(), operand(), bson.Regex{Pattern: "^[ab]", Options: "i"}))
+	case kind < 6 && depth > 0:
+		return document(pick(g, "$and", "$or", "$nor"), g.list(1, func() any { return g.filter(depth - 1) }))
+	}
+	return document(g.path(), g.operators(operand))
+}
+
+func (g generator) update() bson.D {
+	if g.IntN(6) == 0 {
+		return g.document(2)
+	}
+	ops, update := []string{"$set", "$unset", "$inc", "$push", "$addToSet", "$setOnInsert"}, bson.D{}
+	for _, i := range g.Perm(len(ops))[:1+g.IntN(2)] {
+		operand := g.value(1)
+		switch {
+		case ops[i] == "$inc":
+			operand = pick[any](g, int32(1), int32(-2), int64(1), 0.5, int32(0), int32(math.MaxInt32), int64(math.MaxInt64))
+		case (ops[i] == "$push" || ops[i] == "$addToSet") && g.IntN(3) == 0:
+			operand = document("$each", g.list(0, g.scalar))
+		}
+		update = append(update, bson.E{Key: ops[i], Value: document(g.path(), operand)})
+	}
+	return update
+}
+
+func (g generator) order() bson.D {
+	return append(pick(g, bson.D{}, document(pick(g, "a", "b", "a.b", "b.a"), pick(g, 1, -1))), document("_id", pick(g, 1, -1))...)
+}
+
+func (g generator) projection() bson.D {
+	return pick(g, bson.D{}, bson.D{}, document("a", 1), document("b", 0, "c", false), document("_id", 0), document("_id", 1),
+		document("c", true, "_id", 0, "a", 1), document("_id", 1, "a", 0))
+}
+
+// target returns a filter for an update, and whether it upserts. An upsert names its _id, because new ones are random.
+func (g generator) target() (bson.D, bool) {
+	if g.IntN(4) > 0 {
+		return g.filter(1), false
+	}
+	return append(document("_id", g.id()), pick(g, bson.D{}, document(g.path(), g.value(1)), document("a", document("$gt", 0)))...), true
+}
+
+func (g generator) command() bson.D {
+	filter, upsert := g.target()
+	switch kind := g.IntN(20); {
+	case kind < 3:
+		docs := g.list(1, func() any { return append(g.document(2), document("_id", g.id())...) })
+		return document("insert", "c", "documents", docs, "ordered", pick(g, true, false))
+	case kind < 8:
+		return document("update", "c", "updates", bson.A{document("q", filter, "u", g.update(), "upsert", upsert, "multi", g.IntN(4) == 0)})
+	case kind == 8:
+		return document("findAndModify", "c", "query", filter, "sort", g.order(), "update", g.update(), "upsert", upsert,
+			"new", pick(g, true, false), "fields", g.projection())
+	case kind == 9:
+		return pick(g, document("delete", "c", "deletes", bson.A{document("q", filter, "limit", pick(g, 0, 1, 1))}),
+			document("findAndModify", "c", "query", filter, "sort", g.order(), "remove", true))
+	case kind == 10:
+		return document("count", "c", "query", filter, "skip", g.IntN(2), "limit", pick(g, 0, 3))
+	}
+	return document("find", "c", "filter", g.filter(2), "sort", g.order(), "projection", g.projection(),
+		"skip", pick(g, 0, 0, 2), "limit", pick(g, 0, 0, 0, 3), "batchSize", pick(g, 1, 4, 100))
+}
+
+func asJSON(doc any) string {
+	text, err := bson.MarshalExtJSON(doc, true, false)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
+}
+
+// result runs a command, and describes its result without the texts of errors.
+func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []string) {
+	var reply bson.Raw
+	var err error
+	if command[0].Key == "find" {
+		var cursor *mongo.Cursor
+		if cursor, err = db.RunCommandCursor(ctx, command); err == nil {
+			for cursor.SetBatchSize(3); cursor.Next(ctx); {
+				lines = append(lines, asJSON(cursor.Current))
+			}
+			err = cursor.Err()
+		}
+	} else {
+		reply, err = db.RunCommand(ctx, command).Raw()
+	}
+	var failure mongo.ServerError
+	if errors.As(err, &failure) {
+		lines = append(lines, fmt.Sprint("error ", failure.ErrorCodes()))
+	} else if err != nil {
+		lines = append(lines, err.Error())
+	}
+	for _, name := range []string{"n", "nModified", "upserted", "value", "lastErrorObject"} {
+		if value, err := reply.LookupErr(name); err == nil {
+			lines = append(lines, name+" "+value.String())
+		}
+	}
+	return lines
+}
+
+func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
+	const streamCount = 8
+	original := connect(t, testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1", "--nounixsocket"))
+	front := connect(t, startFront(t, testcluster.Start(t, 1)))
+	var streams sync.WaitGroup
+	for stream := range uint64(streamCount) {
+		name := fmt.Sprint("db", stream)
+		streams.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				compareStream(t, front.Database(name), original.Database(name), generator{rand.New(rand.NewPCG(*seed, stream))}, *commandCount/streamCount)
+			})
+		})
+	}
+	streams.Wait()
+}
+
+func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, commands int) {
+	ctx, findAll := t.Context(), document("find", "c", "sort", document("_id", 1))
+	// A clustered collection is stored in the order of _id, as ours. So both servers update the same "first" document.
+	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", document("key", document("_id", 1), "unique", true))))
+	var docs []string
+	for i := range commands {
+		command := g.command()
+		story := fmt.Sprintf("command %d: %s\non:\n%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
+			i, asJSON(command), strings.Join(docs, "\n"), t.Name(), *commandCount, *seed)
+		want, got := result(ctx, theirs, command), result(ctx, ours, command)
+		require.Equal(t, want, got, story)
+		if name := command[0].Key; name == "find" || name == "count" {
+			continue
+		}
+		if strings.Contains(story, `"multi":true`) && slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") }) {
+			for _, db := range []*mongo.Database{ours, theirs} { // MongoDB keeps what it had updated before the error, and we don't
+				_, err := db.Collection("c").DeleteMany(ctx, bson.D{})
+				require.NoError(t, err)
+			}
+		}
+		docs = result(ctx, theirs, findAll)
+		require.Equal(t, docs, result(ctx, ours, findAll), "the documents after "+story)
+	}
+}

@@ -1,0 +1,98 @@
+// MongoDB's errors. Drivers act on their codes and labels.
+
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
+)
+
+type code int32
+
+const (
+	internalError       code = 1
+	badValue            code = 2
+	failedToParse       code = 9
+	typeMismatch        code = 14
+	illegalOperation    code = 20
+	invalidBSON         code = 22
+	pathNotViable       code = 28
+	conflictingUpdate   code = 40
+	cursorNotFound      code = 43
+	maxTimeExpired      code = 50
+	dollarPrefixedField code = 52
+	invalidIDField      code = 53
+	notSingleValueField code = 54
+	emptyFieldName      code = 56
+	commandNotFound     code = 59
+	immutableField      code = 66
+	invalidNamespace    code = 73
+	writeConflict       code = 112
+	exceededMemoryLimit code = 146
+	transactionTooOld   code = 225
+	notImplemented      code = 238
+	noSuchTransaction   code = 251
+	transactionEnded    code = 256
+	objectTooLarge      code = 10334
+	duplicateKey        code = 11000
+)
+
+// Labels tell a driver what it may repeat.
+const (
+	labelTransient = "TransientTransactionError"      // the whole transaction
+	labelUnknown   = "UnknownTransactionCommitResult" // only the commit
+)
+
+type commandError struct {
+	code    code
+	message string
+	label   string
+}
+
+func (e *commandError) Error() string { return e.message }
+
+func (c code) errorf(format string, args ...any) *commandError {
+	return &commandError{code: c, message: fmt.Sprintf(format, args...)}
+}
+
+func (e *commandError) withLabel(label string) *commandError {
+	return &commandError{e.code, e.message, label}
+}
+
+// translate returns MongoDB's error for one of ours.
+func translate(err error) *commandError {
+	var known *commandError
+	switch {
+	case errors.As(err, &known):
+		return known
+	case errors.Is(err, client.ErrUndetermined): // with this code drivers stop asking: the answer would stay the same
+		return maxTimeExpired.errorf("read before you repeat this: %v", err).withLabel(labelUnknown)
+	case client.IsConflict(err):
+		return writeConflict.errorf("%v", err).withLabel(labelTransient)
+	case errors.Is(err, client.ErrRefused), errors.Is(err, client.ErrTxnTooLarge):
+		return badValue.errorf("nothing was written: %v", err)
+	}
+	return internalError.errorf("nothing was written: %v", err).withLabel(labelTransient)
+}
+
+func errorReply(err error) bson.D {
+	e := translate(err)
+	reply := document("ok", 0.0, "errmsg", e.message, "code", e.code)
+	if e.label != "" {
+		reply = append(reply, document("errorLabels", bson.A{e.label})...)
+	}
+	return reply
+}
+
+// document returns a document from names and values in turn.
+func document(pairs ...any) bson.D {
+	doc := bson.D{}
+	for i := 0; i < len(pairs); i += 2 {
+		doc = append(doc, bson.E{Key: pairs[i].(string), Value: pairs[i+1]})
+	}
+	return doc
+}

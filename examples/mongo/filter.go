@@ -1,0 +1,290 @@
+// Filters. A filter is compiled before any document is read, so an operator that isn't implemented is refused even if the
+// collection is empty.
+
+package main
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// missing is the value of a field that a document doesn't have.
+type missing struct{}
+
+func field(doc bson.D, name string) any {
+	if i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name }); i >= 0 {
+		return doc[i].Value
+	}
+	return missing{}
+}
+
+// arrayIndex returns the number that a part of a path is, if it is one.
+func arrayIndex(part string) (int, bool) {
+	i, err := strconv.Atoi(part)
+	return i, err == nil && i >= 0 && strconv.Itoa(i) == part
+}
+
+// indexed is an array that a path has reached by its index in another array. Conditions don't look at its elements.
+type indexed struct{ bson.A }
+
+// valuesAt returns the values at a path. There may be several or none, because a path goes through all documents of an array.
+func valuesAt(value any, path []string) (values []any) {
+	if len(path) == 0 {
+		return []any{value}
+	}
+	switch v := value.(type) {
+	case bson.D:
+		return valuesAt(field(v, path[0]), path[1:])
+	case bson.A:
+		index, isIndex := arrayIndex(path[0])
+		for i, element := range v {
+			doc, isDoc := element.(bson.D)
+			if isDoc {
+				values = append(values, valuesAt(doc, path)...)
+			}
+			switch array, isArray := element.(bson.A); {
+			case !isIndex || i != index:
+			case isArray && len(path) == 1:
+				values = append(values, indexed{array})
+			case isDoc || isArray || len(path) == 1:
+				values = append(values, valuesAt(element, path[1:])...)
+			}
+		}
+		return values
+	}
+	return []any{missing{}}
+}
+
+// filter is a compiled filter.
+type filter struct {
+	matches    func(bson.D) bool
+	start, end string // the sort keys of all matching ids are in this range
+	equalities bson.D // paths with the values that they must have; an upsert starts with them
+}
+
+func compileFilter(spec bson.D) (filter, error) {
+	f := filter{end: afterAll}
+	var tests []func(bson.D) bool
+	for _, e := range spec {
+		add := f.addField
+		if strings.HasPrefix(e.Key, "$") {
+			add = f.addLogical
+		}
+		test, err := add(e.Key, e.Value)
+		if err != nil {
+			return filter{}, err
+		}
+		tests = append(tests, test)
+	}
+	f.matches = allOf(tests)
+	return f, nil
+}
+
+func allOf[T any](tests []func(T) bool) func(T) bool {
+	return func(v T) bool { return !slices.ContainsFunc(tests, func(test func(T) bool) bool { return !test(v) }) }
+}
+
+func anyOf[T any](tests []func(T) bool) func(T) bool {
+	return func(v T) bool { return slices.ContainsFunc(tests, func(test func(T) bool) bool { return test(v) }) }
+}
+
+func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
+
+func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
+	clauses, _ := operand.(bson.A)
+	if op != "$and" && op != "$or" && op != "$nor" {
+		return nil, badValue.errorf("unknown or unsupported top level operator: %s", op)
+	}
+	if len(clauses) == 0 {
+		return nil, badValue.errorf("%s needs an array of filters", op)
+	}
+	var tests []func(bson.D) bool
+	for _, clause := range clauses {
+		spec, isDoc := clause.(bson.D)
+		if !isDoc {
+			return nil, badValue.errorf("%s needs an array of filters", op)
+		}
+		inner, err := compileFilter(spec)
+		if err != nil {
+			return nil, err
+		}
+		if op == "$and" || op == "$or" && len(clauses) == 1 {
+			f.start, f.end, f.equalities = max(f.start, inner.start), min(f.end, inner.end), append(f.equalities, inner.equalities...)
+		}
+		tests = append(tests, inner.matches)
+	}
+	return map[string]func(bson.D) bool{"$and": allOf(tests), "$or": anyOf(tests), "$nor": not(anyOf(tests))}[op], nil
+}
+
+func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
+	operators := operatorsOf(operand)
+	test, err := compileOperators(operators)
+	for _, op := range operators {
+		if list, _ := op.Value.(bson.A); (op.Key == "$in" || op.Key == "$all") && len(list) == 1 {
+			op = operatorsOf(list[0])[0]
+		}
+		if op.Key == "$eq" {
+			f.equalities = append(f.equalities, bson.E{Key: path, Value: op.Value})
+		}
+		if path == "_id" && slices.Contains([]string{"$eq", "$gt", "$gte"}, op.Key) {
+			f.start = max(f.start, sortKey(op.Value))
+		}
+		if path == "_id" && slices.Contains([]string{"$eq", "$lt", "$lte"}, op.Key) {
+			f.end = min(f.end, sortKey(op.Value)+"\x00")
+		}
+	}
+	parts := strings.Split(path, ".")
+	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }, err
+}
+
+// isOperators reports whether a value is a document of operators.
+func isOperators(value any) bool {
+	doc, _ := value.(bson.D)
+	return len(doc) > 0 && strings.HasPrefix(doc[0].Key, "$")
+}
+
+// operatorsOf returns the operators that an operand has or stands for.
+func operatorsOf(operand any) bson.D {
+	if _, isRegex := operand.(bson.Regex); isRegex {
+		return document("$regex", operand)
+	}
+	if isOperators(operand) {
+		return operand.(bson.D)
+	}
+	return document("$eq", operand)
+}
+
+// condition tests the values at a path.
+type condition = func(values []any) bool
+
+func compileOperators(operators bson.D) (condition, error) {
+	var tests []condition
+	for _, op := range operators {
+		test, err := compileOperator(op.Key, op.Value, operators)
+		if err != nil {
+			return nil, err
+		}
+		tests = append(tests, test)
+	}
+	return allOf(tests), nil
+}
+
+func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
+	_, isRegex := operand.(bson.Regex)
+	switch {
+	case op == "$eq", !isRegex && (op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"):
+		return comparison(op, operand), nil
+	case op == "$ne" && !isRegex:
+		return not(comparison("$eq", operand)), nil
+	case op == "$in" || op == "$nin" || op == "$all":
+		return compileList(op, operand)
+	case op == "$not" && (isRegex || isOperators(operand)):
+		test, err := compileOperators(operatorsOf(operand))
+		return not(test), err
+	case op == "$exists":
+		return func(values []any) bool {
+			return slices.ContainsFunc(values, func(v any) bool { return v != missing{} }) == isTrue(operand)
+		}, nil
+	case op == "$size":
+		if n, whole := wholeNumber(operand); whole && n >= 0 {
+			return func(values []any) bool {
+				return slices.ContainsFunc(values, func(v any) bool { a, isArray := unwrap(v).(bson.A); return isArray && int64(len(a)) == n })
+			}, nil
+		}
+	case op == "$regex":
+		return compileRegex(operand, field(siblings, "$options"))
+	case op == "$options" && field(siblings, "$regex") != missing{}:
+		return func([]any) bool { return true }, nil
+	}
+	return nil, badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op)
+}
+
+func compileList(op string, operand any) (condition, error) {
+	list, isArray := operand.(bson.A)
+	if !isArray || slices.ContainsFunc(list, isOperators) {
+		return nil, badValue.errorf("%s needs an array of values", op)
+	}
+	var tests []condition
+	for _, item := range list {
+		test, err := compileOperators(operatorsOf(item))
+		if err != nil {
+			return nil, err
+		}
+		tests = append(tests, test)
+	}
+	switch {
+	case op == "$nin":
+		return not(anyOf(tests)), nil
+	case op == "$all" && len(tests) > 0:
+		return allOf(tests), nil
+	}
+	return anyOf(tests), nil
+}
+
+// compileRegex accepts Go's regular expressions, which have neither look-around nor back-references.
+func compileRegex(operand, options any) (condition, error) {
+	pattern, valid := operand.(string)
+	flags, hasFlags := options.(string)
+	if re, isRegex := operand.(bson.Regex); isRegex {
+		pattern, flags, valid = re.Pattern, flags+re.Options, true
+	}
+	re, err := regexp.Compile("(?" + flags + ")" + pattern)
+	if !valid || err != nil || strings.Trim(flags, "ims") != "" || !hasFlags && options != (missing{}) {
+		return nil, badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", pattern, flags)
+	}
+	return anyValue(func(v any) bool {
+		text, isString := v.(string)
+		return isString && re.MatchString(text) || v == bson.Regex{Pattern: pattern, Options: flags}
+	}), nil
+}
+
+// comparison compares only values of the operand's type. NaN is equal to itself, and neither less nor greater than a number.
+func comparison(op string, operand any) condition {
+	want, nan := sortKey(operand), sortKey(math.NaN())
+	return anyValue(func(v any) bool {
+		switch got := sortKey(v); {
+		case got == want:
+			return op != "$gt" && op != "$lt"
+		case op == "$eq" || got[0] != want[0] || got == nan || want == nan:
+			return false
+		default:
+			return got > want == strings.HasPrefix(op, "$g")
+		}
+	})
+}
+
+// anyValue returns the condition that a test holds for one of the values, or for an element of one.
+func anyValue(test func(any) bool) condition {
+	return func(values []any) bool {
+		return slices.ContainsFunc(values, func(v any) bool {
+			elements, _ := v.(bson.A)
+			return test(unwrap(v)) || slices.ContainsFunc(elements, test)
+		})
+	}
+}
+
+func unwrap(value any) any {
+	if v, isIndexed := value.(indexed); isIndexed {
+		return v.A
+	}
+	return value
+}
+
+func isTrue(value any) bool { return value != false && value != nil && sortKey(value) != sortKey(0.0) }
+
+func wholeNumber(value any) (int64, bool) {
+	switch v := value.(type) {
+	case int32:
+		return int64(v), true
+	case int64:
+		return v, true
+	case float64:
+		return int64(v), v == math.Trunc(v) && math.Abs(v) < math.MaxInt64
+	}
+	return 0, false
+}

@@ -1,0 +1,71 @@
+// Fuzz targets for what the front parses itself.
+
+package main
+
+import (
+	"cmp"
+	"math"
+	"math/big"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+func FuzzMessage(f *testing.F) {
+	g := generator{rand.New(rand.NewPCG(1, 1))}
+	for range 20 {
+		f.Add(encodeReply(opMsg, 0, g.command())[headerBytes:], false)
+	}
+	f.Add([]byte("\x00\x00\x00\x00\x01\x0b\x00\x00\x00d\x00\x05\x00\x00\x00\x00"), false)
+	f.Add([]byte("\x00\x00\x00\x00admin.$cmd\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x00\x00\x00\x00"), true)
+	f.Fuzz(func(t *testing.T, body []byte, query bool) {
+		if len(body) >= 4 {
+			if command, err := parseMessage(map[bool]uint32{false: opMsg, true: opQuery}[query], body); err == nil {
+				sortKey(command)
+			}
+		}
+	})
+}
+
+func FuzzFilterAndUpdate(f *testing.F) {
+	g := generator{rand.New(rand.NewPCG(1, 1))}
+	raw := func(doc bson.D) []byte { b, _ := bson.Marshal(doc); return b }
+	for range 50 {
+		f.Add(raw(withID(g.document(2), g.id())), raw(g.filter(2)), raw(g.update()))
+	}
+	f.Fuzz(func(t *testing.T, rawDoc, rawFilter, rawUpdate []byte) {
+		doc, _, _ := cutDocument(rawDoc)
+		filterSpec, _, _ := cutDocument(rawFilter)
+		updateSpec, _, _ := cutDocument(rawUpdate)
+		doc = withID(doc, int32(1))
+		_, docErr := collection("c").encode(doc)
+		filter, filterErr := compileFilter(filterSpec)
+		update, updateErr := compileUpdate(updateSpec)
+		if cmp.Or(docErr, filterErr, updateErr) != nil {
+			return
+		}
+		id, before := sortKey(idOf(doc)), sortKey(doc)
+		if filter.matches(doc) {
+			require.True(t, filter.start <= id && id < filter.end, "a matching document is in the range that is read")
+		}
+		_, _ = update.upsert(filter)
+		if updated, err := update.apply(doc, false); err == nil {
+			require.Equal(t, id, sortKey(idOf(updated)))
+		}
+		require.Equal(t, before, sortKey(doc), "the old document is unchanged")
+	})
+}
+
+func FuzzNumbersOfBothTypesAreOrdered(f *testing.F) {
+	f.Add(int64(1<<53+1), float64(1<<53))
+	f.Add(int64(math.MaxInt64), float64(1<<63))
+	f.Add(int64(math.MinInt64+1), float64(math.MinInt64))
+	f.Fuzz(func(t *testing.T, n int64, x float64) {
+		if !math.IsNaN(x) {
+			require.Equal(t, new(big.Float).SetInt64(n).Cmp(big.NewFloat(x)), strings.Compare(sortKey(n), sortKey(x)))
+		}
+	})
+}

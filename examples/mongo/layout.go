@@ -1,0 +1,174 @@
+// How documents are stored. A collection is a range of keys, and exists while it has documents.
+//
+//	mongo/ database 0 collection 0 sortKey(_id)   →   the document in BSON
+
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"math"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
+)
+
+const (
+	keyPrefix = "mongo/"
+	// afterAll is greater than the first byte of every sort key and, in UTF-8, of every name.
+	afterAll = "\xff"
+	// maxIDBytes leaves room for the names in the cluster's keys of 8 KiB.
+	maxIDBytes = 7 << 10
+)
+
+// The first bytes of sort keys, in MongoDB's order of types.
+const (
+	rankNull = iota + 'a'
+	rankNumber
+	rankString
+	rankDocument
+	rankArray
+	rankBinary
+	rankObjectID
+	rankBool
+	rankDate
+	rankTimestamp
+	rankRegex
+)
+
+// sortKey returns bytes that are ordered as MongoDB orders values. 1 and 1.0 have the same key. All comparisons use it.
+func sortKey(value any) string {
+	key := func(rank rune, parts ...string) string { return string(rank) + strings.Join(parts, "") }
+	switch v := value.(type) {
+	case nil, missing:
+		return key(rankNull)
+	case int32:
+		return sortKey(int64(v))
+	case int64: // the float below it, and the rest that a float can't hold
+		f := float64(v)
+		if f >= math.MaxInt64 || int64(f) > v {
+			f = math.Nextafter(f, math.Inf(-1))
+		}
+		return key(rankNumber, orderedFloat(f), orderedInt(v-int64(f)))
+	case float64:
+		return key(rankNumber, orderedFloat(v), orderedInt(0))
+	case string:
+		return key(rankString, terminated(v))
+	case bson.D:
+		var parts []string
+		for _, e := range v {
+			k := sortKey(e.Value)
+			parts = append(parts, k[:1], terminated(e.Key), k[1:])
+		}
+		return key(rankDocument, append(parts, "\x00")...)
+	case bson.A:
+		var parts []string
+		for _, element := range v {
+			parts = append(parts, sortKey(element))
+		}
+		return key(rankArray, append(parts, "\x00")...)
+	case bson.Binary:
+		return key(rankBinary, orderedInt(int64(len(v.Data))), string([]byte{v.Subtype}), string(v.Data))
+	case bson.ObjectID:
+		return key(rankObjectID, string(v[:]))
+	case bool:
+		return key(rankBool, fmt.Sprint(v))
+	case bson.DateTime:
+		return key(rankDate, orderedInt(int64(v)))
+	case bson.Timestamp:
+		return key(rankTimestamp, orderedInt(int64(v.T)), orderedInt(int64(v.I)))
+	case bson.Regex:
+		return key(rankRegex, terminated(v.Pattern), terminated(v.Options))
+	}
+	panic(fmt.Sprintf("checkDocument has let a %T pass", value))
+}
+
+func orderedInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
+
+func orderedFloat(f float64) string {
+	bits := int64(math.Float64bits(math.Abs(f)))
+	switch {
+	case math.IsNaN(f):
+		return orderedInt(math.MinInt64)
+	case f < 0:
+		return orderedInt(-bits)
+	}
+	return orderedInt(bits)
+}
+
+// terminated marks the end of a string so that it sorts before all longer ones.
+func terminated(s string) string { return strings.ReplaceAll(s, "\x00", "\x00\x01") + "\x00\x00" }
+
+// collection is the prefix of its documents' keys.
+type collection string
+
+func (c collection) key(id any) []byte { return []byte(string(c) + sortKey(id)) }
+
+// namespace returns "database.collection".
+func (c collection) namespace() string {
+	return strings.Replace(string(c[len(keyPrefix):len(c)-1]), "\x00", ".", 1)
+}
+
+// idOf returns the _id of a stored document, which is its first field.
+func idOf(doc bson.D) any { return doc[0].Value }
+
+// encode returns the key and value of a document whose first field is _id.
+func (c collection) encode(doc bson.D) (client.Pair, error) {
+	switch idOf(doc).(type) {
+	case bson.A, bson.Regex:
+		return client.Pair{}, invalidIDField.errorf("_id can't be an array or a regular expression")
+	}
+	key := c.key(idOf(doc))
+	value, err := bson.Marshal(doc)
+	switch {
+	case err != nil:
+		return client.Pair{}, invalidBSON.errorf("%v", err)
+	case len(value) > maxDocumentBytes || len(key)-len(c) > maxIDBytes:
+		return client.Pair{}, objectTooLarge.errorf("the document has more than %d bytes, or its _id more than %d", maxDocumentBytes, maxIDBytes)
+	}
+	return client.Pair{Key: key, Value: value}, checkDocument(value, maxDepth)
+}
+
+// stored is a document with the size of its BSON.
+type stored struct {
+	doc   bson.D
+	bytes int
+}
+
+// matching yields the documents that match a filter, in the order of their _id. It reads only the filter's range of ids.
+func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
+	return func(yield func(stored, error) bool) {
+		if f.start >= f.end {
+			return
+		}
+		// A bound is cut to the longest id. That may only widen the range.
+		start, end := f.start[:min(len(f.start), maxIDBytes)], f.end
+		if len(end) > maxIDBytes {
+			end = afterAll
+		}
+		for pair, err := range r.txn.Iterate(r.ctx, client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}) {
+			var doc bson.D
+			if err == nil {
+				doc, _, err = cutDocument(pair.Value)
+			}
+			if (err != nil || sortKey(idOf(doc)) >= f.start && f.matches(doc)) && !yield(stored{doc, len(pair.Value)}, err) {
+				return
+			}
+		}
+	}
+}
+
+// names returns the names that follow a prefix: the databases, or the collections of one. It reads one key of each.
+func (r *request) names(prefix string) (names []string, _ error) {
+	for start := prefix; ; {
+		pairs, err := r.txn.Scan(r.ctx, client.ScanOptions{Start: []byte(start), End: []byte(prefix + afterAll), KeyOnly: true}, 1)
+		if len(pairs) == 0 {
+			return names, err
+		}
+		name, _, _ := strings.Cut(string(pairs[0].Key[len(prefix):]), "\x00")
+		names, start = append(names, name), prefix+name+"\x01"
+	}
+}

@@ -1,0 +1,294 @@
+// The official driver on the front: transactions, cursors, and bad input.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"tinykv/examples/internal/testcluster"
+)
+
+var transferCount = flag.Int64("transfers", 200, "how many transfers the bank makes")
+
+func startFront(t *testing.T, cluster testcluster.Cluster) string {
+	return testcluster.Serve(t, newServer(cluster.Client))
+}
+
+func connect(t *testing.T, addr string) *mongo.Client {
+	c, err := mongo.Connect(options.Client().SetHosts([]string{addr}).SetServerSelectionTimeout(testcluster.Patience))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Disconnect(t.Context()) }) // the context has ended, so this doesn't wait for the server
+	return c
+}
+
+func newCollection(t *testing.T) *mongo.Collection {
+	return connect(t, startFront(t, testcluster.Start(t, 1))).Database("test").Collection("c")
+}
+
+func countAll(t *testing.T, c *mongo.Collection) int {
+	n, err := c.CountDocuments(t.Context(), bson.D{})
+	require.NoError(t, err)
+	return int(n)
+}
+
+func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
+	const accountCount, tellers, opening = 10, 8, 100
+	cluster := testcluster.Start(t, 3)
+	c := connect(t, startFront(t, cluster))
+	accounts, journal := c.Database("bank").Collection("accounts"), c.Database("bank").Collection("journal")
+	for id := range accountCount {
+		_, err := accounts.InsertOne(t.Context(), document("_id", id, "balance", opening))
+		require.NoError(t, err)
+	}
+	checkTotal := func(ctx context.Context) (any, error) {
+		var all []struct{ Balance int }
+		cursor, err := accounts.Find(ctx, bson.D{}, options.Find().SetBatchSize(3))
+		if err == nil {
+			err = cursor.All(ctx, &all)
+		}
+		total := 0
+		for _, account := range all {
+			total += account.Balance
+			assert.GreaterOrEqual(t, account.Balance, 0)
+		}
+		if err == nil {
+			assert.Equal(t, accountCount*opening, total)
+		}
+		return nil, err
+	}
+
+	var started, attempts, committed, unknown atomic.Int64
+	var all sync.WaitGroup
+	for teller := range uint64(tellers) {
+		session, err := c.StartSession()
+		require.NoError(t, err)
+		random := rand.New(rand.NewPCG(*seed, teller))
+		transfer := func(ctx context.Context) (any, error) {
+			attempts.Add(1)
+			from, to, amount := random.IntN(accountCount), random.IntN(accountCount), 1+random.IntN(opening)
+			debit, err := accounts.UpdateOne(ctx, document("_id", from, "balance", document("$gte", amount)), document("$inc", document("balance", -amount)))
+			if err == nil && debit.MatchedCount == 1 {
+				_, err = accounts.UpdateByID(ctx, to, document("$inc", document("balance", amount)))
+			}
+			if err != nil {
+				return nil, err
+			}
+			return journal.InsertOne(ctx, document("from", from, "to", to, "amount", amount, "covered", debit.MatchedCount == 1))
+		}
+		all.Go(func() {
+			for n := started.Add(1); n <= *transferCount; n = started.Add(1) {
+				if n == *transferCount/2 {
+					assert.NoError(t, cluster.KillLeader(t.Context()))
+				}
+				if _, err := session.WithTransaction(t.Context(), transfer); hasLabel(err, labelUnknown) {
+					unknown.Add(1)
+				} else if assert.NoError(t, err) {
+					committed.Add(1)
+				}
+				if n%5 == 0 {
+					_, err := session.WithTransaction(t.Context(), checkTotal)
+					assert.NoError(t, err)
+				}
+			}
+		})
+	}
+	all.Wait()
+	_, err := checkTotal(t.Context())
+	require.NoError(t, err)
+	t.Logf("%d transfers in %d attempts, %d with an unknown outcome", committed.Load(), attempts.Load(), unknown.Load())
+	assert.GreaterOrEqual(t, countAll(t, journal), int(committed.Load()), "none is lost")
+	assert.LessOrEqual(t, countAll(t, journal), int(committed.Load()+unknown.Load()), "none is made twice")
+	assert.LessOrEqual(t, unknown.Load(), int64(tellers), "only commits during the kill are unknown")
+}
+
+func hasLabel(err error, label string) bool {
+	var labeled mongo.LabeledError
+	return errors.As(err, &labeled) && labeled.HasErrorLabel(label)
+}
+
+// inTransaction returns a command as a driver sends it in the only transaction of a session.
+func inTransaction(session string, pairs ...any) bson.D {
+	return document(append(pairs, "$db", "test", "lsid", document("id", session), "txnNumber", int64(1), "autocommit", false)...)
+}
+
+func startWithInsert(session string, id any) bson.D {
+	return inTransaction(session, "insert", "c", "documents", bson.A{document("_id", id)}, "startTransaction", true)
+}
+
+func commit(session string) bson.D { return inTransaction(session, "commitTransaction", 1) }
+
+func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
+	t.Helper()
+	assert.Equal(t, want, field(reply, "code"), "%v", reply)
+	got, _ := field(reply, "errorLabels").(bson.A)
+	assert.Equal(t, labels, []any(got))
+}
+
+func TestTransactionsMapOntoOurs(t *testing.T) {
+	cluster := testcluster.Start(t, 1)
+	s, ctx, success := newServer(cluster.Client), t.Context(), document("ok", 1.0)
+	exists := func(id string) bool {
+		return field(s.handle(ctx, document("count", "c", "query", document("_id", id), "$db", "test")), "n") == 1
+	}
+	t.Run("a repeated commit gets the same answer", func(t *testing.T) {
+		s.handle(ctx, startWithInsert("repeated", "r"))
+		assert.False(t, exists("r"), "before the commit")
+		assert.Equal(t, success, s.handle(ctx, commit("repeated")))
+		assert.Equal(t, success, s.handle(ctx, commit("repeated")))
+		assert.True(t, exists("r"))
+	})
+	t.Run("a conflict is transient", func(t *testing.T) {
+		s.handle(ctx, startWithInsert("first", "c"))
+		s.handle(ctx, startWithInsert("second", "c"))
+		assert.Equal(t, success, s.handle(ctx, commit("first")))
+		assertError(t, s.handle(ctx, commit("second")), writeConflict, labelTransient)
+	})
+	for name, end := range map[string]func(id string){
+		"an abort":          func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
+		"a refused command": func(id string) { s.handle(ctx, inTransaction(id, "nosuch", 1)) },
+		"a failed statement": func(id string) {
+			s.handle(ctx, inTransaction(id, "insert", "c", "documents", bson.A{document("_id", id)}))
+		},
+		"old age": func(string) { s.expire(time.Now().Add(2 * transactionLifetime)) },
+	} {
+		t.Run(name+" ends the transaction", func(t *testing.T) {
+			s.handle(ctx, startWithInsert(name, name))
+			end(name)
+			assertError(t, s.handle(ctx, commit(name)), noSuchTransaction, labelTransient)
+			assert.False(t, exists(name))
+		})
+	}
+	t.Run("a restarted front doesn't invite a second run", func(t *testing.T) {
+		s.handle(ctx, startWithInsert("restart", "f"))
+		assert.Equal(t, success, s.handle(ctx, commit("restart")))
+		assertError(t, newServer(cluster.Client).handle(ctx, commit("restart")), noSuchTransaction)
+	})
+	t.Run("an unknown outcome is reported and not repeated", func(t *testing.T) {
+		hurried, giveUp := context.WithCancel(ctx)
+		defer giveUp()
+		losing := newServer(cluster.LosingClient(t, giveUp))
+		losing.handle(ctx, startWithInsert("lost", "u"))
+		assertError(t, losing.handle(hurried, commit("lost")), maxTimeExpired, labelUnknown)
+		assertError(t, losing.handle(ctx, commit("lost")), maxTimeExpired, labelUnknown)
+		assert.True(t, exists("u"))
+	})
+}
+
+func TestCursorReturnsMoreThanFitsIntoAMessage(t *testing.T) {
+	const count = 4
+	c := newCollection(t)
+	for id := range count {
+		_, err := c.InsertOne(t.Context(), document("_id", id, "text", strings.Repeat("x", maxBatchBytes/2)))
+		require.NoError(t, err)
+	}
+	cursor, err := c.Find(t.Context(), bson.D{})
+	require.NoError(t, err)
+	assert.Equal(t, 2, cursor.RemainingBatchLength(), "the first batch")
+	var all []bson.D
+	require.NoError(t, cursor.All(t.Context(), &all))
+	assert.Len(t, all, count)
+}
+
+func TestCollectionExistsWhileItHasDocuments(t *testing.T) {
+	db := newCollection(t).Database()
+	names := func() []string {
+		names, err := db.ListCollectionNames(t.Context(), bson.D{})
+		require.NoError(t, err)
+		return names
+	}
+	for _, name := range []string{"a", "ab", "a"} {
+		_, err := db.Collection(name).InsertOne(t.Context(), bson.D{})
+		require.NoError(t, err)
+	}
+	assert.Equal(t, []string{"a", "ab"}, names())
+	require.NoError(t, db.Collection("a").Drop(t.Context()))
+	assert.Equal(t, []string{"ab"}, names())
+	require.NoError(t, db.Drop(t.Context()))
+	assert.Empty(t, names())
+}
+
+func TestWhatIsNotImplementedIsRefused(t *testing.T) {
+	c := newCollection(t)
+	_, err := c.InsertOne(t.Context(), document("_id", 1, "a", 1))
+	require.NoError(t, err)
+	before := result(t.Context(), c.Database(), document("find", "c"))
+	deleteWhere := func(filter bson.D, more ...any) bson.D {
+		return document("delete", "c", "deletes", bson.A{document(append(more, "q", filter, "limit", 0)...)})
+	}
+	updateAll := func(update any) bson.D {
+		return document("update", "c", "updates", bson.A{document("q", bson.D{}, "u", update)})
+	}
+	nested := bson.D{}
+	for range maxDepth {
+		nested = document("a", nested)
+	}
+	for _, command := range []bson.D{
+		document("createIndexes", "c"),
+		document("create", "d", "capped", true),
+		document("find", "empty", "filter", document("a", document("$mod", bson.A{2, 0}))),
+		document("find", "c", "filter", 5),
+		document("find", "c", "collation", document("locale", "de")),
+		document("find", "c", "projection", document("a.b", 1)),
+		document("aggregate", "c", "pipeline", bson.A{document("$out", "d")}, "cursor", bson.D{}),
+		deleteWhere(document("$where", "true")),
+		deleteWhere(document("$or", bson.A{bson.D{}, document("a", document("$type", "int"))})),
+		deleteWhere(document("a", document("$gt", 0, "b", 1))),
+		deleteWhere(document("a", document("$not", bson.Regex{Pattern: "(?=a)"}))),
+		deleteWhere(document("a", document("$ne", bson.NewDecimal128(0, 1)))),
+		deleteWhere(bson.D{}, "collation", document("locale", "de")),
+		updateAll(document("$set", document("b", 1), "$mul", document("a", 2))),
+		updateAll(document("$set", document("a.$", 1))),
+		updateAll(document("$set", document("_id", 2))),
+		updateAll(bson.A{document("$set", document("a", 2))}),
+		document("insert", "c", "documents", bson.A{document("a", strings.Repeat("x", maxDocumentBytes))}),
+		document("insert", "c", "documents", bson.A{document("_id", strings.Repeat("x", 9000))}),
+		document("insert", "c", "documents", bson.A{nested}),
+	} {
+		var refusal mongo.ServerError
+		assert.ErrorAs(t, c.Database().RunCommand(t.Context(), command).Err(), &refusal, "%.200s", asJSON(command))
+	}
+	assert.Equal(t, before, result(t.Context(), c.Database(), document("find", "c")))
+}
+
+func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
+	conn, err := net.Dial("tcp", testcluster.Serve(t, newServer(nil)))
+	require.NoError(t, err)
+	defer conn.Close()
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Patience)))
+	send := func(body []byte) bson.D {
+		header := encodeReply(opMsg, 0, bson.D{})[:headerBytes]
+		little.PutUint32(header, uint32(headerBytes+len(body)))
+		_, err := conn.Write(append(header, body...))
+		require.NoError(t, err)
+		_, err = io.ReadFull(conn, header)
+		require.NoError(t, err)
+		body = make([]byte, little.Uint32(header)-headerBytes)
+		_, err = io.ReadFull(conn, body)
+		require.NoError(t, err)
+		reply, err := parseMessage(opMsg, body)
+		require.NoError(t, err)
+		return reply
+	}
+	ping := encodeReply(opMsg, 0, document("ping", 1))[headerBytes:]
+	for _, body := range [][]byte{ping[:4], ping[:len(ping)-1], slices.Concat(ping, []byte{7}), make([]byte, maxMessageBytes+9)} {
+		assert.Equal(t, 0.0, field(send(body), "ok"), "%.40x", body)
+		assert.Equal(t, 1.0, field(send(ping), "ok"), "the next message")
+	}
+}

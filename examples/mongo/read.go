@@ -1,0 +1,329 @@
+// Commands that read: find with its cursors, counts, and lists of names.
+
+package main
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+const (
+	firstBatchSize = 101 // as in MongoDB
+	maxBatchBytes  = 8 << 20
+	maxSortBytes   = 100 << 20
+)
+
+// cursor is what is left of a query. Without a sort it holds one batch, and the next one is read by the transaction of getMore.
+// So, as in MongoDB, only a cursor in a transaction sees one snapshot.
+type cursor struct {
+	collection  collection
+	filter      filter // its start moves on with each batch
+	order       bson.D
+	project     func(bson.D) bson.D
+	skip, limit int64
+	ready       []stored
+	used        time.Time
+}
+
+func find(r *request) (bson.D, error) {
+	c := &cursor{
+		collection: r.collection(r.name), filter: r.filter(optional(r.arguments, "filter", bson.D{})), order: r.order(),
+		project: r.projection("projection"), skip: r.count("skip", 0), limit: r.limit(),
+	}
+	size, single := r.count("batchSize", firstBatchSize), optional(r.arguments, "singleBatch", false)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	if single {
+		c.limit = min(c.limit, size)
+	}
+	return r.nextBatch(c, 1+rand.Int64N(1<<53), "firstBatch", size)
+}
+
+func (r *request) limit() int64 {
+	if n := r.count("limit", 0); n > 0 {
+		return n
+	}
+	return math.MaxInt64
+}
+
+func getMore(r *request) (bson.D, error) {
+	id, in, size := r.count(r.name, 0), r.collection("collection"), r.count("batchSize", 0)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	c := r.server.takeCursor(id)
+	if c == nil || c.collection != in {
+		return nil, cursorNotFound.errorf("cursor id %d not found", id)
+	}
+	if size == 0 {
+		size = math.MaxInt32
+	}
+	return r.nextBatch(c, id, "nextBatch", size)
+}
+
+func killCursors(r *request) (bson.D, error) {
+	killed := bson.A{}
+	for _, value := range required[bson.A](r.arguments, "cursors") {
+		if id, _ := wholeNumber(value); r.server.takeCursor(id) != nil {
+			killed = append(killed, id)
+		}
+	}
+	return document("cursorsKilled", killed), r.err
+}
+
+func (s *server) takeCursor(id int64) *cursor {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer delete(s.cursors, id)
+	return s.cursors[id]
+}
+
+// nextBatch returns the reply with up to size documents, and keeps the cursor if it has more.
+func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.D, error) {
+	if err := r.fill(c, size); err != nil {
+		return nil, err
+	}
+	batch := bson.A{}
+	for bytes := 0; len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes; c.ready = c.ready[1:] {
+		batch, bytes = append(batch, c.project(c.ready[0].doc)), bytes+c.ready[0].bytes
+	}
+	if len(c.ready) == 0 && c.limit == 0 {
+		return cursorReply(0, c.collection.namespace(), name, batch), nil
+	}
+	r.server.mu.Lock()
+	defer r.server.mu.Unlock()
+	if len(r.server.cursors) >= maxCursors {
+		return nil, exceededMemoryLimit.errorf("there are %d open cursors: close some", maxCursors)
+	}
+	r.server.cursors[id], c.used = c, time.Now()
+	return cursorReply(id, c.collection.namespace(), name, batch), nil
+}
+
+func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
+	return document("cursor", document(name, batch, "id", id, "ns", namespace))
+}
+
+// fill reads documents until size of them are ready, or all if they must be sorted. At the end of the query limit is 0.
+func (r *request) fill(c *cursor, size int64) error {
+	if c.limit == 0 {
+		return nil
+	}
+	source := r.matching(c.collection, c.filter)
+	if len(c.order) > 0 {
+		source = sorted(source, c.order)
+	}
+	bytes := 0
+	for found, err := range source {
+		switch {
+		case err != nil:
+			return err
+		case c.skip > 0:
+			c.skip--
+			continue
+		case len(c.order) == 0 && (int64(len(c.ready)) >= size || bytes >= maxBatchBytes):
+			c.filter.start = sortKey(idOf(found.doc))
+			return nil
+		}
+		c.ready, bytes = append(c.ready, found), bytes+found.bytes
+		if c.limit--; c.limit == 0 {
+			break
+		}
+	}
+	c.limit = 0
+	return nil
+}
+
+// order returns the paths of the field sort, each with 1 or -1. It is empty for the order in which documents are stored.
+func (r *request) order() (order bson.D) {
+	for _, e := range optional(r.arguments, "sort", bson.D{}) {
+		n, whole := wholeNumber(e.Value)
+		if !whole || n != 1 && n != -1 || slices.ContainsFunc(strings.Split(e.Key, "."), isSpecial) {
+			r.fail(badValue.errorf("sort takes names of fields with 1 or -1: %.100s", e.Key))
+		}
+		order = append(order, bson.E{Key: e.Key, Value: int(n)})
+	}
+	if len(order) > 0 && order[0] == (bson.E{Key: "_id", Value: 1}) {
+		return nil
+	}
+	return order
+}
+
+func isSpecial(part string) bool {
+	_, isIndex := arrayIndex(part)
+	return part == "" || part[0] == '$' || isIndex
+}
+
+// sorted yields documents in an order.
+func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, error] {
+	type keyed struct {
+		stored
+		keys []string
+	}
+	return func(yield func(stored, error) bool) {
+		var all []keyed
+		bytes := 0
+		for found, err := range source {
+			keys, keyErr := orderKeys(found.doc, order)
+			if bytes += found.bytes; bytes > maxSortBytes {
+				err = exceededMemoryLimit.errorf("a sort takes at most %d bytes of documents: narrow the filter", maxSortBytes)
+			}
+			if err = cmp.Or(err, keyErr); err != nil {
+				yield(stored{}, err)
+				return
+			}
+			all = append(all, keyed{found, keys})
+		}
+		slices.SortStableFunc(all, func(a, b keyed) (result int) {
+			for i := 0; i < len(order) && result == 0; i++ {
+				result = strings.Compare(a.keys[i], b.keys[i]) * order[i].Value.(int)
+			}
+			return result
+		})
+		for i := 0; i < len(all) && yield(all[i].stored, nil); i++ {
+		}
+	}
+}
+
+// orderKeys returns a document's sort key for each path. An array counts as its first element in that order.
+func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
+	arrays := 0
+	for _, e := range order {
+		keys, inArray := leafKeys(doc, strings.Split(e.Key, "."))
+		if inArray {
+			arrays++
+		}
+		if e.Value == 1 {
+			result = append(result, slices.Min(keys))
+		} else {
+			result = append(result, slices.Max(keys))
+		}
+	}
+	if arrays > 1 {
+		return nil, badValue.errorf("can't sort by several fields that are in arrays")
+	}
+	return result, nil
+}
+
+// leafKeys returns the sort keys at a path, at least one, and whether the path meets an array.
+func leafKeys(value any, path []string) (keys []string, inArray bool) {
+	array, isArray := value.(bson.A)
+	switch doc, _ := value.(bson.D); {
+	case !isArray && len(path) == 0:
+		return []string{sortKey(value)}, false
+	case !isArray:
+		return leafKeys(field(doc, path[0]), path[1:])
+	case len(array) == 0 && len(path) == 0:
+		return []string{""}, true // before null
+	case len(array) == 0:
+		return []string{sortKey(nil)}, true
+	}
+	for _, element := range array {
+		inner := []string{sortKey(element)}
+		if doc, _ := element.(bson.D); len(path) > 0 {
+			inner, _ = leafKeys(doc, path)
+		}
+		keys = append(keys, inner...)
+	}
+	return keys, true
+}
+
+// projection returns the function that keeps or removes the top-level fields which a field of the command lists.
+func (r *request) projection(name string) func(bson.D) bson.D {
+	keep, modes := map[string]bool{"_id": true}, map[bool]bool{}
+	spec := optional(r.arguments, name, bson.D{})
+	for _, e := range spec {
+		if rank := sortKey(e.Value)[0]; rank != rankNumber && rank != rankBool || e.Key == "" || strings.ContainsAny(e.Key, ".$") {
+			r.fail(notImplemented.errorf("a projection takes only top-level fields with 1 or 0: %.100s", e.Key))
+		}
+		if keep[e.Key] = isTrue(e.Value); e.Key != "_id" || len(spec) == 1 {
+			modes[keep[e.Key]] = true
+		}
+	}
+	if len(modes) > 1 {
+		r.fail(badValue.errorf("a projection can't both include and exclude fields"))
+	}
+	return func(doc bson.D) bson.D {
+		return slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool {
+			kept, listed := keep[e.Key]
+			return listed && !kept || !listed && modes[true]
+		})
+	}
+}
+
+func count(r *request) (bson.D, error) {
+	n, err := r.countMatches(r.collection(r.name), optional(r.arguments, "query", bson.D{}))
+	return document("n", n), err
+}
+
+// countMatches takes the fields skip and limit, and counts.
+func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
+	f, skip, limit := r.filter(spec), r.count("skip", 0), r.limit()
+	if err := r.check(); err != nil {
+		return 0, err
+	}
+	for _, err := range r.matching(c, f) {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return int(min(max(int64(n)-skip, 0), limit)), nil
+}
+
+// aggregate knows only the pipeline of the drivers' countDocuments.
+func aggregate(r *request) (bson.D, error) {
+	c, stages := r.collection(r.name), required[bson.A](r.arguments, "pipeline")
+	r.ignore("cursor")
+	for _, name := range []string{"match", "skip", "limit", "group"} { // they become fields of the command
+		if len(stages) == 0 {
+			break
+		}
+		if stage, _ := stages[0].(bson.D); len(stage) == 1 && stage[0].Key == "$"+name {
+			r.left, stages = append(r.left, bson.E{Key: name, Value: stage[0].Value}), stages[1:]
+		}
+	}
+	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(document("_id", 1.0, "n", document("$sum", 1.0))) {
+		return nil, notImplemented.errorf("aggregate supports only the pipeline of countDocuments")
+	}
+	n, err := r.countMatches(c, optional(r.arguments, "match", bson.D{}))
+	batch := bson.A{}
+	if n > 0 {
+		batch = append(batch, document("_id", 1, "n", n))
+	}
+	return cursorReply(0, c.namespace(), "firstBatch", batch), err
+}
+
+func listCollections(r *request) (bson.D, error) {
+	docs, err := r.listNames(keyPrefix+r.db+"\x00", document("type", "collection", "options", bson.D{}))
+	return cursorReply(0, r.db+".$cmd.listCollections", "firstBatch", docs), err
+}
+
+func listDatabases(r *request) (bson.D, error) {
+	docs, err := r.listNames(keyPrefix, document("sizeOnDisk", int64(0), "empty", false)) // the cluster doesn't know sizes by prefix
+	return document("databases", docs), err
+}
+
+// listNames returns a document for each name that follows a prefix and passes the command's filter.
+func (r *request) listNames(prefix string, details bson.D) (bson.A, error) {
+	f := r.filter(optional(r.arguments, "filter", bson.D{}))
+	r.ignore(r.name, "nameOnly", "cursor", "authorizedCollections", "authorizedDatabases")
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	names, err := r.names(prefix)
+	docs := bson.A{}
+	for _, name := range names {
+		if doc := append(document("name", name), details...); f.matches(doc) {
+			docs = append(docs, doc)
+		}
+	}
+	return docs, err
+}

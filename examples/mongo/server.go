@@ -1,0 +1,197 @@
+// The table of commands, and how a command reads its arguments.
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
+)
+
+// server is one front.
+type server struct {
+	client *client.Client
+
+	mu       sync.Mutex          // guards all below, and the time of each session's last use
+	sessions map[string]*session // by the sort key of the id
+	cursors  map[int64]*cursor   // without those in use
+}
+
+func newServer(c *client.Client) *server {
+	return &server{client: c, sessions: map[string]*session{}, cursors: map[int64]*cursor{}}
+}
+
+// request is one attempt of a command.
+type request struct {
+	*arguments
+	server *server
+	ctx    context.Context
+	txn    *client.Txn // nil for a local command
+	name   string
+	db     string
+}
+
+type handler func(*request) (bson.D, error)
+
+// localCommands don't touch the data.
+var localCommands = map[string]handler{
+	"hello": hello, "isMaster": hello, "ismaster": hello, "buildInfo": buildInfo, "buildinfo": buildInfo,
+	"ping":        func(*request) (bson.D, error) { return nil, nil },
+	"endSessions": endSessions,
+	"killCursors": killCursors,
+}
+
+// dataCommands run in a transaction.
+var dataCommands = map[string]handler{
+	"find": find, "getMore": getMore, "count": count, "aggregate": aggregate,
+	"insert": insert, "update": updateCommand, "delete": deleteCommand, "findAndModify": findAndModify,
+	"create": create, "drop": drop, "dropDatabase": drop, "listCollections": listCollections, "listDatabases": listDatabases,
+}
+
+// generalFields may be part of any command. Every read and write concern is met: reads see all earlier commits, and a commit is
+// on the disks of a majority.
+var generalFields = []string{
+	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern", "writeConcern",
+	"maxTimeMS", "comment", "apiVersion", "apiStrict", "apiDeprecationErrors", "allowDiskUse", "bypassDocumentValidation",
+}
+
+// handle returns the reply to a command.
+func (s *server) handle(ctx context.Context, command bson.D) bson.D {
+	timeout := client.DefaultTimeout
+	if millis, _ := wholeNumber(field(command, "maxTimeMS")); millis > 0 && millis < timeout.Milliseconds() {
+		timeout = time.Duration(millis) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var reply bson.D
+	run := func(txn *client.Txn) (_ bson.D, err error) {
+		reply, err = s.run(ctx, txn, command)
+		return reply, err
+	}
+	var err error
+	switch {
+	case len(command) == 0:
+		err = errMalformed
+	case field(command, "txnNumber") != missing{}:
+		err = s.inSession(ctx, command, run)
+	case dataCommands[command[0].Key] != nil:
+		err = s.client.Run(ctx, func(txn *client.Txn) error { _, err := run(txn); return err })
+	default:
+		_, err = run(nil)
+	}
+	if err != nil {
+		return errorReply(err)
+	}
+	return append(reply, document("ok", 1.0)...)
+}
+
+func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson.D, error) {
+	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, name: command[0].Key}
+	r.db = optional(r.arguments, "$db", "")
+	if run := localCommands[r.name]; run != nil {
+		return run(r)
+	}
+	run := dataCommands[r.name]
+	if run == nil {
+		return nil, commandNotFound.errorf("no such command: '%.100s'", r.name)
+	}
+	if !isName(r.db) || strings.Contains(r.db, ".") {
+		return nil, invalidNamespace.errorf("invalid name of a database: %.100q", r.db)
+	}
+	r.ignore(generalFields...)
+	return run(r)
+}
+
+func isName(name string) bool {
+	return name != "" && len(name) < 256 && utf8.ValidString(name) && !strings.ContainsAny(name, "\x00$")
+}
+
+// hello describes a single server. As a member of a replica set the front would have to support retryable writes.
+func hello(*request) (bson.D, error) {
+	return document("helloOk", true, "isWritablePrimary", true, "ismaster", true, "minWireVersion", 0, "maxWireVersion", 21,
+		"maxBsonObjectSize", maxDocumentBytes, "maxMessageSizeBytes", maxMessageBytes, "maxWriteBatchSize", 100_000,
+		"logicalSessionTimeoutMinutes", int(sessionLifetime.Minutes()), "localTime", time.Now()), nil
+}
+
+func buildInfo(*request) (bson.D, error) {
+	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{}), nil
+}
+
+// arguments are the fields of a command or a statement that haven't been read yet. The first invalid one sets err.
+type arguments struct {
+	left bson.D
+	err  error
+}
+
+func newArguments(doc bson.D) *arguments { return &arguments{left: slices.Clone(doc)} }
+
+func (a *arguments) fail(err error) { a.err = cmp.Or(a.err, err) }
+
+func (a *arguments) take(name string) any {
+	value := field(a.left, name)
+	a.left = withField(a.left, name, missing{})
+	return value
+}
+
+func (a *arguments) ignore(names ...string) {
+	a.left = slices.DeleteFunc(a.left, func(e bson.E) bool { return slices.Contains(names, e.Key) })
+}
+
+// check returns the first error, or refuses a field that wasn't read.
+func (a *arguments) check() error {
+	if len(a.left) > 0 {
+		a.fail(notImplemented.errorf("the field '%.100s' is unknown or not supported", a.left[0].Key))
+	}
+	return a.err
+}
+
+func optional[T any](a *arguments, name string, fallback T) T {
+	if field(a.left, name) == (missing{}) {
+		return fallback
+	}
+	return required[T](a, name)
+}
+
+func required[T any](a *arguments, name string) T {
+	value, valid := a.take(name).(T)
+	if !valid {
+		a.fail(typeMismatch.errorf("the field '%s' is missing, or has a wrong or unsupported type", name))
+	}
+	return value
+}
+
+// count returns a field that must be a whole number, and not negative.
+func (a *arguments) count(name string, fallback int64) int64 {
+	value := a.take(name)
+	if value == (missing{}) {
+		return fallback
+	}
+	n, whole := wholeNumber(value)
+	if !whole || n < 0 {
+		a.fail(badValue.errorf("the field '%s' must be a whole number, and not negative", name))
+	}
+	return n
+}
+
+func (a *arguments) filter(spec bson.D) filter {
+	f, err := compileFilter(spec)
+	a.fail(err)
+	return f
+}
+
+// collection returns the collection that a field names.
+func (r *request) collection(fieldName string) collection {
+	name := required[string](r.arguments, fieldName)
+	if !isName(name) {
+		r.fail(invalidNamespace.errorf("invalid name of a collection: %.100q", name))
+	}
+	return collection(keyPrefix + r.db + "\x00" + name + "\x00")
+}

@@ -1,0 +1,155 @@
+// Sessions. This is the lesson of the program: MongoDB's transactions map one to one onto ours.
+//
+//	a command with startTransaction      Begin
+//	other commands with its txnNumber    reads and writes of that Txn
+//	commitTransaction                    Commit; when it is repeated, the remembered result
+//	abortTransaction, or any error       Rollback
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
+)
+
+// Limits. The times are MongoDB's defaults.
+const (
+	sessionLifetime     = 30 * time.Minute // after its last use
+	cursorLifetime      = 10 * time.Minute // after its last use
+	transactionLifetime = time.Minute      // after its start
+	maxSessions         = 100_000
+	maxCursors          = 1000
+)
+
+// session has the last transaction that a driver has started under its id.
+type session struct {
+	used time.Time
+
+	mu        sync.Mutex // held during a command
+	number    int64
+	txn       *client.Txn // nil: it has ended
+	began     time.Time
+	committed bool  // Commit was called
+	result    error // of Commit
+}
+
+var (
+	errAborted = noSuchTransaction.errorf("the transaction was aborted").withLabel(labelTransient)
+	// errForgotten has no label: before it restarted, this front may have committed the transaction.
+	errForgotten = noSuchTransaction.errorf("this front doesn't know the transaction; if this commit is a retry, its outcome is unknown")
+)
+
+// inSession runs a command that has a txnNumber.
+func (s *server) inSession(ctx context.Context, command bson.D, run func(*client.Txn) (bson.D, error)) error {
+	args := newArguments(command)
+	id, number, start := required[bson.D](args, "lsid"), required[int64](args, "txnNumber"), optional(args, "startTransaction", false)
+	if optional(args, "autocommit", true) {
+		args.fail(illegalOperation.errorf("Transaction numbers are only allowed in transactions here: use retryWrites=false"))
+	}
+	if args.err != nil {
+		return args.err
+	}
+	ses, err := s.session(sortKey(id))
+	if err != nil {
+		return err
+	}
+	ses.mu.Lock()
+	defer ses.mu.Unlock()
+	name := command[0].Key
+	switch {
+	case number < ses.number, number == ses.number && start:
+		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
+	case start:
+		ses.abort()
+		ses.number, ses.began, ses.committed = number, time.Now(), false
+		if ses.txn, err = s.client.Begin(ctx); err != nil {
+			return err
+		}
+	case number > ses.number && name == "commitTransaction":
+		return errForgotten
+	case number > ses.number:
+		return errAborted
+	}
+	return ses.run(ctx, name, run)
+}
+
+// run runs a command of the session's last transaction.
+func (ses *session) run(ctx context.Context, name string, run func(*client.Txn) (bson.D, error)) error {
+	switch {
+	case ses.committed && name == "commitTransaction":
+		return ses.result
+	case ses.committed:
+		return transactionEnded.errorf("transaction %d has been committed", ses.number)
+	case ses.txn == nil:
+		return errAborted
+	case name == "commitTransaction":
+		ses.result = ses.txn.Commit(ctx)
+		ses.txn, ses.committed = nil, true
+		return ses.result
+	case name == "abortTransaction":
+		ses.abort()
+		return nil
+	}
+	reply, err := run(ses.txn)
+	if err != nil || field(reply, "writeErrors") != (missing{}) {
+		ses.abort()
+	}
+	return err
+}
+
+func (ses *session) abort() {
+	if ses.txn != nil {
+		ses.txn.Rollback()
+		ses.txn = nil
+	}
+}
+
+// session returns the session with an id, which may be new.
+func (s *server) session(id string) (*session, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sessions[id] == nil && len(s.sessions) >= maxSessions {
+		return nil, exceededMemoryLimit.errorf("there are %d sessions: end some", maxSessions)
+	}
+	ses := cmp.Or(s.sessions[id], &session{number: -1})
+	s.sessions[id], ses.used = ses, time.Now()
+	return ses, nil
+}
+
+// endSessions forgets sessions. Their open transactions need no rollback: before its commit a Txn has only memory.
+func endSessions(r *request) (bson.D, error) {
+	r.server.mu.Lock()
+	defer r.server.mu.Unlock()
+	for _, id := range required[bson.A](r.arguments, r.name) {
+		delete(r.server.sessions, sortKey(id))
+	}
+	return nil, r.err
+}
+
+// Sweep implements front.Server. It frees what drivers have abandoned.
+func (s *server) Sweep(context.Context) (more bool, _ error) {
+	s.expire(time.Now())
+	return false, nil
+}
+
+func (s *server) expire(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return now.Sub(c.used) > cursorLifetime })
+	maps.DeleteFunc(s.sessions, func(_ string, ses *session) bool { return now.Sub(ses.used) > sessionLifetime })
+	for _, ses := range s.sessions {
+		if ses.mu.TryLock() {
+			if now.Sub(ses.began) > transactionLifetime {
+				ses.abort()
+			}
+			ses.mu.Unlock()
+		}
+	}
+}

@@ -1,0 +1,181 @@
+// MongoDB's wire protocol. Numbers are little-endian, and a length includes its own four bytes.
+//
+//	message    length, request id, id that it answers, opcode, then one of:
+//	OP_MSG     flags, sections, optional checksum
+//	section    0, the command;  or  1, length, name, documents: an array of the command
+//	OP_QUERY   flags, collection, skip, limit, the command. Drivers send only their first hello so, and get an OP_REPLY.
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+const (
+	opReply = 1
+	opQuery = 2004
+	opMsg   = 2013
+
+	flagChecksum   = 1 << 0
+	flagMoreToCome = 1 << 1 // the client wants no reply
+
+	headerBytes      = 16
+	maxMessageBytes  = 48_000_000
+	maxDocumentBytes = 6_000_000 // it must fit into a value of the cluster
+	maxDepth         = 100       // of a stored document, as in MongoDB; a command may have twice as much
+)
+
+var (
+	little       = binary.LittleEndian
+	errMalformed = invalidBSON.errorf("the message is malformed")
+)
+
+// ServeConn implements front.Server. It returns if a header is invalid, because the start of the next message is unknown then.
+func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
+	for header := make([]byte, headerBytes); ; {
+		if _, err := io.ReadFull(conn, header); err != nil {
+			return
+		}
+		length, id, opcode := int64(int32(little.Uint32(header)))-headerBytes, little.Uint32(header[4:]), little.Uint32(header[12:])
+		if length < 4 || opcode != opMsg && opcode != opQuery {
+			return
+		}
+		body, err := io.ReadAll(io.LimitReader(conn, min(length, maxMessageBytes+1)))
+		if err != nil {
+			return
+		}
+		if _, err := io.CopyN(io.Discard, conn, length-int64(len(body))); err != nil {
+			return
+		}
+		var reply bson.D
+		if command, err := parseMessage(opcode, body); err != nil {
+			reply = errorReply(err)
+		} else {
+			reply = s.handle(ctx, command)
+		}
+		if opcode == opMsg && little.Uint32(body)&flagMoreToCome != 0 {
+			continue
+		}
+		if _, err := conn.Write(encodeReply(opcode, id, reply)); err != nil {
+			return
+		}
+	}
+}
+
+func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
+	doc, err := bson.Marshal(reply)
+	if err != nil {
+		return encodeReply(opcode, requestID, errorReply(invalidBSON.errorf("encode the reply: %v", err)))
+	}
+	start := make([]byte, 5) // flags, and the kind of the section
+	if opcode == opQuery {
+		opcode, start = opReply, little.AppendUint32(make([]byte, 16), 1) // flags, cursor, offset, and the number of documents
+	}
+	var header []byte
+	for _, n := range []uint32{uint32(headerBytes + len(start) + len(doc)), 0, requestID, opcode} {
+		header = little.AppendUint32(header, n)
+	}
+	return slices.Concat(header, start, doc)
+}
+
+// parseMessage returns the command of a message. body has at least the flags.
+func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
+	flags, rest := little.Uint32(body), body[4:]
+	switch {
+	case len(body) > maxMessageBytes:
+		return nil, objectTooLarge.errorf("the message has more than %d bytes", maxMessageBytes)
+	case opcode == opQuery:
+		_, rest, _ = bytes.Cut(rest, []byte{0})
+		command, _, err = cutDocument(rest[min(8, len(rest)):])
+		return command, err
+	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0:
+		return nil, errMalformed
+	case flags&flagChecksum != 0: // TCP has one, too
+		rest = rest[:max(len(rest)-4, 0)]
+	}
+	var arrays bson.D
+	for len(rest) > 0 && err == nil {
+		switch kind := rest[0]; {
+		case kind == 0 && command == nil:
+			command, rest, err = cutDocument(rest[1:])
+		case kind == 1:
+			var array bson.E
+			array, rest, err = cutArray(rest[1:])
+			arrays = append(arrays, array)
+		default:
+			err = errMalformed
+		}
+	}
+	if err == nil && len(command) == 0 {
+		err = errMalformed
+	}
+	return append(command, arrays...), err
+}
+
+// cutSized splits b after the part that begins with its length.
+func cutSized(b []byte) (part, rest []byte, err error) {
+	if len(b) < 5 || little.Uint32(b) < 5 || int64(little.Uint32(b)) > int64(len(b)) {
+		return nil, nil, errMalformed
+	}
+	return b[:little.Uint32(b)], b[little.Uint32(b):], nil
+}
+
+func cutArray(b []byte) (array bson.E, rest []byte, err error) {
+	section, rest, err := cutSized(b)
+	if err != nil {
+		return bson.E{}, nil, err
+	}
+	name, section, _ := bytes.Cut(section[4:], []byte{0})
+	docs := bson.A{}
+	for len(section) > 0 && err == nil {
+		var doc bson.D
+		doc, section, err = cutDocument(section)
+		docs = append(docs, doc)
+	}
+	return bson.E{Key: string(name), Value: docs}, rest, err
+}
+
+func cutDocument(b []byte) (doc bson.D, rest []byte, err error) {
+	raw, rest, err := cutSized(b)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := checkDocument(raw, 2*maxDepth); err != nil {
+		return nil, nil, err
+	}
+	if doc = (bson.D{}); bson.Unmarshal(raw, &doc) != nil {
+		return nil, nil, errMalformed
+	}
+	return doc, rest, nil
+}
+
+// checkDocument refuses types that sortKey doesn't know, and nesting that would overflow the stack.
+func checkDocument(raw bson.Raw, depth int) error {
+	if depth == 0 {
+		return badValue.errorf("the document is nested too deeply")
+	}
+	values, err := raw.Values()
+	if err != nil {
+		return errMalformed
+	}
+	for _, v := range values {
+		switch v.Type {
+		case bson.TypeEmbeddedDocument, bson.TypeArray:
+			if err := checkDocument(v.Value, depth-1); err != nil {
+				return err
+			}
+		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString, bson.TypeBinary, bson.TypeObjectID,
+			bson.TypeBoolean, bson.TypeDateTime, bson.TypeTimestamp, bson.TypeRegex:
+		default:
+			return notImplemented.errorf("values of type %v are not supported", v.Type)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,294 @@
+// Commands that write. A command is a list of statements. A statement that fails changes nothing, and is reported in writeErrors.
+
+package main
+
+import (
+	"bytes"
+	"errors"
+	"math"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
+)
+
+// statements returns the documents in a field of the command. It must be the last field that the command reads.
+func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error) {
+	for _, item := range required[bson.A](r.arguments, name) {
+		doc, isDoc := item.(bson.D)
+		if !isDoc {
+			r.fail(typeMismatch.errorf("the field '%s' must have documents", name))
+		}
+		docs = append(docs, doc)
+	}
+	return docs, optional(r.arguments, "ordered", true), r.check()
+}
+
+// runStatements calls run for n statements, and returns the field writeErrors if some have failed. An error of the cluster fails
+// the whole command.
+func runStatements(n int, ordered bool, run func(i int) error) (bson.D, error) {
+	var failures bson.A
+	for i := 0; i < n && (!ordered || failures == nil); i++ {
+		var failure *commandError
+		if err := run(i); errors.As(err, &failure) {
+			failures = append(failures, document("index", i, "code", failure.code, "errmsg", failure.message))
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if failures == nil {
+		return nil, nil
+	}
+	return document("writeErrors", failures), nil
+}
+
+func insert(r *request) (bson.D, error) {
+	c := r.collection(r.name)
+	docs, ordered, err := r.statements("documents")
+	if err != nil {
+		return nil, err
+	}
+	for i := range docs {
+		docs[i] = withID(docs[i], missing{})
+	}
+	taken, err := r.takenIDs(c, docs...)
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	failures, err := runStatements(len(docs), ordered, func(i int) error {
+		err := r.insert(c, docs[i], taken)
+		if err == nil {
+			n++
+		}
+		return err
+	})
+	return append(document("n", n), failures...), err
+}
+
+// takenIDs returns those keys of documents that exist. If another transaction inserts one meanwhile, one of the two conflicts.
+func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error) {
+	var keys [][]byte
+	for _, doc := range docs {
+		if key := c.key(idOf(doc)); len(key)-len(c) <= maxIDBytes {
+			keys = append(keys, key)
+		}
+	}
+	values, err := r.txn.BatchGet(r.ctx, keys)
+	taken := map[string]bool{}
+	for i, value := range values {
+		taken[string(keys[i])] = value != nil
+	}
+	return taken, err
+}
+
+func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error {
+	pair, err := c.encode(doc)
+	switch {
+	case err != nil:
+		return err
+	case taken[string(pair.Key)]:
+		return duplicateKey.errorf("E11000 duplicate key error collection: %s index: _id_ dup key: %.200s", c.namespace(), doc[:1])
+	}
+	taken[string(pair.Key)] = true
+	return r.txn.Set(pair.Key, pair.Value)
+}
+
+// selectDocuments returns the first documents that match.
+func (r *request) selectDocuments(c collection, f filter, order bson.D, limit int64) ([]stored, error) {
+	selected := &cursor{collection: c, filter: f, order: order, limit: limit}
+	for selected.limit > 0 {
+		if err := r.fill(selected, limit); err != nil {
+			return nil, err
+		}
+	}
+	return selected.ready, nil
+}
+
+func oneOrAll(all bool) int64 {
+	if all {
+		return math.MaxInt64
+	}
+	return 1
+}
+
+// updated is the result of an update.
+type updated struct {
+	matched, modified int
+	last              bson.D // the last document afterwards
+	inserted          bool
+}
+
+// update updates documents, or inserts one if there are none and upsert is true.
+func (r *request) update(c collection, docs []stored, f filter, u update, upsert bool) (result updated, err error) {
+	if len(docs) == 0 && upsert {
+		doc, err := u.upsert(f)
+		if err != nil {
+			return updated{}, err
+		}
+		taken, err := r.takenIDs(c, doc)
+		if err != nil {
+			return updated{}, err
+		}
+		return updated{matched: 1, last: doc, inserted: true}, r.insert(c, doc, taken)
+	}
+	var changed []client.Pair
+	for _, old := range docs {
+		if result.last, err = u.apply(old.doc, false); err != nil {
+			return updated{}, err
+		}
+		after, err := c.encode(result.last)
+		if err != nil {
+			return updated{}, err
+		}
+		if before, _ := c.encode(old.doc); !bytes.Equal(before.Value, after.Value) {
+			changed = append(changed, after)
+		}
+	}
+	for _, pair := range changed {
+		if err := r.txn.Set(pair.Key, pair.Value); err != nil {
+			return updated{}, err
+		}
+	}
+	result.matched, result.modified = len(docs), len(changed)
+	return result, nil
+}
+
+func (a *arguments) update(name string) update {
+	u, err := compileUpdate(required[bson.D](a, name))
+	a.fail(err)
+	return u
+}
+
+func updateCommand(r *request) (bson.D, error) {
+	c := r.collection(r.name)
+	statements, ordered, err := r.statements("updates")
+	if err != nil {
+		return nil, err
+	}
+	matched, modified, upserted := 0, 0, bson.A{}
+	failures, err := runStatements(len(statements), ordered, func(i int) error {
+		args := newArguments(statements[i])
+		f, u := args.filter(required[bson.D](args, "q")), args.update("u")
+		upsert, multi := optional(args, "upsert", false), optional(args, "multi", false)
+		if multi && u.replacement != nil {
+			args.fail(failedToParse.errorf("a replacement is for one document"))
+		}
+		if err := args.check(); err != nil {
+			return err
+		}
+		docs, err := r.selectDocuments(c, f, nil, oneOrAll(multi))
+		if err != nil {
+			return err
+		}
+		result, err := r.update(c, docs, f, u, upsert)
+		if err != nil {
+			return err
+		}
+		if matched, modified = matched+result.matched, modified+result.modified; result.inserted {
+			upserted = append(upserted, document("index", i, "_id", idOf(result.last)))
+		}
+		return nil
+	})
+	reply := document("n", matched, "nModified", modified)
+	if len(upserted) > 0 {
+		reply = withField(reply, "upserted", upserted)
+	}
+	return append(reply, failures...), err
+}
+
+func deleteCommand(r *request) (bson.D, error) {
+	c := r.collection(r.name)
+	statements, ordered, err := r.statements("deletes")
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	failures, err := runStatements(len(statements), ordered, func(i int) error {
+		args := newArguments(statements[i])
+		f, limit := args.filter(required[bson.D](args, "q")), args.count("limit", 2)
+		if limit > 1 {
+			args.fail(failedToParse.errorf("the limit of a delete must be 0 or 1"))
+		}
+		if err := args.check(); err != nil {
+			return err
+		}
+		docs, err := r.selectDocuments(c, f, nil, oneOrAll(limit == 0))
+		if err != nil {
+			return err
+		}
+		n += len(docs)
+		return r.delete(c, docs)
+	})
+	return append(document("n", n), failures...), err
+}
+
+func (r *request) delete(c collection, docs []stored) error {
+	for _, found := range docs {
+		if err := r.txn.Delete(c.key(idOf(found.doc))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func findAndModify(r *request) (bson.D, error) {
+	c, f, order, project := r.collection(r.name), r.filter(optional(r.arguments, "query", bson.D{})), r.order(), r.projection("fields")
+	remove, returnNew, upsert := optional(r.arguments, "remove", false), optional(r.arguments, "new", false), optional(r.arguments, "upsert", false)
+	var u update
+	if !remove {
+		u = r.arguments.update("update")
+	} else if returnNew || upsert {
+		r.fail(failedToParse.errorf("remove can't be combined with new or upsert"))
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	docs, err := r.selectDocuments(c, f, order, 1)
+	if err != nil {
+		return nil, err
+	}
+	var value any
+	if len(docs) > 0 {
+		value = project(docs[0].doc)
+	}
+	if remove {
+		return document("lastErrorObject", document("n", len(docs)), "value", value), r.delete(c, docs)
+	}
+	result, err := r.update(c, docs, f, u, upsert)
+	outcome := document("n", result.matched, "updatedExisting", len(docs) > 0)
+	if result.inserted {
+		outcome = withField(outcome, "upserted", idOf(result.last))
+	}
+	if returnNew && result.last != nil {
+		value = project(result.last)
+	}
+	return document("lastErrorObject", outcome, "value", value), err
+}
+
+// create only checks its arguments: a collection begins with its first document.
+func create(r *request) (bson.D, error) {
+	r.collection(r.name)
+	return nil, r.check()
+}
+
+// drop is drop and dropDatabase. It deletes the documents in one transaction.
+func drop(r *request) (bson.D, error) {
+	prefix := keyPrefix + r.db + "\x00"
+	if r.name == "drop" {
+		prefix = string(r.collection(r.name))
+	}
+	r.ignore(r.name)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	for pair, err := range r.txn.Iterate(r.ctx, client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}) {
+		if err == nil {
+			err = r.txn.Delete(pair.Key)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}

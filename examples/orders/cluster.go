@@ -1,0 +1,74 @@
+// The design "cluster": all records in one replicated database. Placement, growth and failover are the database's work.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"tinykv/kv/client"
+)
+
+// Cluster implements Service.
+type Cluster struct {
+	DB     Database
+	Prefix string // of its keys
+}
+
+func (c Cluster) run(ctx context.Context, f func(records) error) error {
+	return c.DB.Run(ctx, func(txn *client.Txn) error { return f(records{ctx, txn, c.Prefix}) })
+}
+
+// Create implements Service. A cart has one record that names its order, so a second attempt finds the order of the first.
+func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err error) {
+	key := fmt.Sprintf("cart/%q/%s", cart.Merchant, cart.ID)
+	for range createAttempts {
+		err = c.run(ctx, func(r records) (err error) {
+			if err := r.get(key, &number); !errors.Is(err, ErrNotFound) {
+				return err
+			}
+			if number, err = r.create("", cart); err != nil {
+				return err
+			}
+			return r.put(key, number)
+		})
+		if !errors.Is(err, client.ErrUndetermined) {
+			break
+		}
+	}
+	return number, err
+}
+
+// Query implements Service.
+func (c Cluster) Query(ctx context.Context, number string) (order Order, err error) {
+	err = c.run(ctx, func(r records) error { return r.get("order/"+number, &order) })
+	return order, err
+}
+
+// Change implements Service.
+func (c Cluster) Change(ctx context.Context, number string, to State) error {
+	return c.run(ctx, func(r records) error { return r.change(number, to) })
+}
+
+// Open implements Service.
+func (c Cluster) Open(ctx context.Context, account int, cents int64) error {
+	return c.run(ctx, func(r records) error { return r.open(account, cents) })
+}
+
+// Transfer implements Service.
+func (c Cluster) Transfer(ctx context.Context, t Transfer) error {
+	return c.run(ctx, func(r records) error { return errors.Join(r.debit(t), r.credit(t)) })
+}
+
+// Orders implements Service.
+func (c Cluster) Orders(ctx context.Context) (orders []Order, err error) {
+	err = c.run(ctx, func(r records) (err error) { orders, err = list[Order](r, "order/"); return err })
+	return orders, err
+}
+
+// Sum implements Service.
+func (c Cluster) Sum(ctx context.Context) (cents int64, err error) {
+	err = c.run(ctx, func(r records) (err error) { cents, err = r.sum(); return err })
+	return cents, err
+}

@@ -1,0 +1,134 @@
+// The comparison: both designs side by side, under one schedule of faults.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+)
+
+// phase is a part of the schedule.
+type phase string
+
+const (
+	calm        phase = "no fault"
+	lostReplies phase = "replies are lost"
+	hang        phase = "a machine hangs"
+	crash       phase = "a machine is killed"
+	proberCut   phase = "the prober is cut off"
+	growth      phase = "a machine is added"
+	coldMove    phase = "a unit moves to cold storage"
+)
+
+// schedule has the phase of each second.
+var schedule = slices.Concat(
+	repeat(calm, 3), repeat(lostReplies, 3), repeat(calm, 1), repeat(hang, 6), repeat(calm, 3), repeat(crash, 5), repeat(calm, 3),
+	repeat(proberCut, 2), repeat(growth, 2), repeat(coldMove, 2),
+)
+
+func repeat(p phase, seconds int) []phase { return slices.Repeat([]phase{p}, seconds) }
+
+// faults begins a phase on the machines of a design, and returns what ends it.
+type faults func(ctx context.Context, p phase) (end func() error, err error)
+
+func noEnd() error { return nil }
+
+// design is one side of the comparison.
+type design struct {
+	service Service
+	faults  faults
+}
+
+// comparison says how the load runs.
+type comparison struct {
+	rate     int           // buyers per second
+	timeout  time.Duration // of a call
+	lockstep bool          // ignore the clock: a second ends when its calls have. Then the counts don't depend on the machine's speed.
+	progress io.Writer
+}
+
+// run runs the schedule on both designs at once.
+func (c comparison) run(ctx context.Context, units, cluster design) (outcomes [2]outcome, _ error) {
+	var errs [2]error
+	var both sync.WaitGroup
+	both.Go(func() { outcomes[0], errs[0] = c.runDesign(ctx, units, c.progress) })
+	both.Go(func() { outcomes[1], errs[1] = c.runDesign(ctx, cluster, io.Discard) })
+	both.Wait()
+	return outcomes, errors.Join(errs[:]...)
+}
+
+func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer) (outcome, error) {
+	for account := range accountCount {
+		if err := persist(ctx, func() error { return d.service.Open(ctx, account, openingBalance) }); err != nil {
+			return outcome{}, err
+		}
+	}
+	l := &load{service: d.service, timeout: c.timeout, rate: c.rate, numbers: map[int]string{}, seconds: make([]counts, len(schedule))}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	end := noEnd
+	for second, p := range schedule {
+		if second == 0 || p != schedule[second-1] {
+			fmt.Fprintf(progress, "%2d s of %d: %s\n", second, len(schedule), p)
+			err := errors.Join(end(), ctx.Err())
+			if err == nil {
+				end, err = d.faults(ctx, p)
+			}
+			if err != nil {
+				return outcome{}, err
+			}
+		}
+		c.runSecond(ctx, l, second, &calls)
+	}
+	calls.Wait()
+	var o outcome
+	err := errors.Join(end(), persist(ctx, func() (err error) {
+		if units, isUnits := d.service.(*Units); isUnits {
+			err = units.Relay(ctx)
+		}
+		if err == nil {
+			o, err = l.outcome(ctx)
+		}
+		return err
+	}))
+	return o, err
+}
+
+// runSecond starts the calls of one second. They don't wait for each other, as buyers don't.
+func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *sync.WaitGroup) {
+	if units, isUnits := l.service.(*Units); isUnits {
+		probes, cut := context.WithCancel(ctx)
+		if schedule[second] == proberCut {
+			cut()
+		}
+		calls.Go(func() { units.Probe(probes); cut() })
+		calls.Go(func() { _ = units.Relay(ctx) }) // the next second tries again
+	}
+	began := time.Now()
+	for i := range c.rate {
+		calls.Go(func() { l.step(ctx, second*c.rate+i, schedule[second] == lostReplies) })
+		if i == 0 {
+			calls.Go(func() { l.audit(ctx, second) })
+		}
+		if !c.lockstep && ctx.Err() == nil {
+			time.Sleep(time.Until(began.Add(time.Second * time.Duration(i+1) / time.Duration(c.rate))))
+		}
+	}
+	if c.lockstep {
+		calls.Wait()
+	}
+}
+
+// persist repeats f until it succeeds, for up to a minute. It is for the steps before and after the load.
+func persist(ctx context.Context, f func() error) error {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		if err := f(); err == nil || ctx.Err() != nil || time.Since(began) > time.Minute {
+			return err
+		}
+	}
+}

@@ -1,0 +1,171 @@
+// The load that both designs get, and what is counted.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tinykv/kv/client"
+)
+
+const (
+	accountCount   = 30
+	openingBalance = 10_000
+)
+
+// load calls a service as buyers, merchants and an auditor do.
+type load struct {
+	service Service
+	timeout time.Duration // of a call
+	rate    int           // buyers per second
+
+	mu      sync.Mutex     // guards all below
+	numbers map[int]string // by buyer
+	seconds []counts
+}
+
+// counts are the calls that began in one second and failed.
+type counts struct{ creations, queries, payments, transfers, wrongSums int }
+
+// call calls the service, and reports whether that has succeeded. If lose is true, the first reply of a database is lost.
+func (l *load) call(ctx context.Context, failures *int, lose bool, f func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	if lose {
+		ctx = context.WithValue(ctx, lostReplyKey{}, new(atomic.Bool))
+	}
+	err := f(ctx)
+	if err != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		*failures++
+	}
+	return err == nil
+}
+
+func (l *load) number(buyer int) (string, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	number, found := l.numbers[buyer]
+	return number, found
+}
+
+func cartOf(buyer int) Cart {
+	return Cart{ID: fmt.Sprint(buyer), Merchant: fmt.Sprint("shop", buyer%7), Cents: int64(100 + buyer)}
+}
+
+// step is what happens when a buyer arrives: it creates an order, the buyer of two seconds ago pays, and a merchant queries an older
+// order. With every fifth buyer there is a transfer. With lossy, every fourth creation and payment loses a reply.
+func (l *load) step(ctx context.Context, buyer int, lossy bool) {
+	failed, random := &l.seconds[buyer/l.rate], rand.New(rand.NewPCG(1, uint64(buyer)))
+	lose, payer := lossy && buyer%4 == 0, buyer-2*l.rate
+	older, from, to := random.IntN(max(payer, 1)), random.IntN(accountCount), random.IntN(accountCount)
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	calls.Go(func() {
+		if number, ok := l.create(ctx, failed, buyer, lose); ok {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.numbers[buyer] = number
+		}
+	})
+	if number, found := l.number(payer); found {
+		calls.Go(func() { l.pay(ctx, failed, payer, number, lose) })
+	}
+	if number, found := l.number(older); found && payer > 0 {
+		calls.Go(func() {
+			l.call(ctx, &failed.queries, false, func(ctx context.Context) error { _, err := l.service.Query(ctx, number); return err })
+		})
+	}
+	if buyer%5 == 0 {
+		t := Transfer{fmt.Sprint(buyer), from, to, 1 + random.Int64N(50)}
+		l.call(ctx, &failed.transfers, false, func(ctx context.Context) error { return l.service.Transfer(ctx, t) })
+	}
+}
+
+func (l *load) create(ctx context.Context, failed *counts, buyer int, lose bool) (number string, ok bool) {
+	ok = l.call(ctx, &failed.creations, lose, func(ctx context.Context) (err error) {
+		number, err = l.service.Create(ctx, cartOf(buyer))
+		return err
+	})
+	return number, ok
+}
+
+// pay pays an order. A buyer who sees an error goes back to the cart, and checks out once more.
+func (l *load) pay(ctx context.Context, failed *counts, buyer int, number string, lose bool) {
+	pay := func(ctx context.Context) error { return l.service.Change(ctx, number, Paid) }
+	if l.call(ctx, &failed.payments, lose, pay) {
+		return
+	}
+	var ok bool
+	if number, ok = l.create(ctx, failed, buyer, false); ok {
+		l.call(ctx, &failed.payments, false, pay)
+	}
+}
+
+// audit adds up the balances while transfers run. An audit that can't be completed is not counted.
+func (l *load) audit(ctx context.Context, second int) {
+	l.call(ctx, &l.seconds[second].wrongSums, false, func(ctx context.Context) error {
+		if cents, err := l.service.Sum(ctx); err == nil && cents != accountCount*openingBalance {
+			return errors.New("the sum is wrong")
+		}
+		return nil
+	})
+}
+
+// outcome is what a design has done.
+type outcome struct {
+	seconds                    []counts
+	failed                     counts // in all seconds
+	duplicates, doublePayments int    // orders beyond the first of a cart; paid ones
+	cents                      int64  // the sum of all balances at the end
+}
+
+func (l *load) outcome(ctx context.Context) (outcome, error) {
+	o := outcome{seconds: l.seconds}
+	for _, c := range l.seconds {
+		f := o.failed
+		o.failed = counts{f.creations + c.creations, f.queries + c.queries, f.payments + c.payments, f.transfers + c.transfers, f.wrongSums + c.wrongSums}
+	}
+	orders, err := l.service.Orders(ctx)
+	if err != nil {
+		return o, err
+	}
+	created, paid := map[Cart]int{}, map[Cart]int{}
+	for _, order := range orders {
+		if order.Cart.Merchant == probeMerchant {
+			continue
+		}
+		if created[order.Cart]++; created[order.Cart] > 1 {
+			o.duplicates++
+		}
+		if order.State != Paid {
+			continue
+		}
+		if paid[order.Cart]++; paid[order.Cart] > 1 {
+			o.doublePayments++
+		}
+	}
+	o.cents, err = l.service.Sum(ctx)
+	return o, err
+}
+
+// lostReplyKey marks the context of a call that loses a reply. Its value says whether that has happened.
+type lostReplyKey struct{}
+
+// lossyDatabase loses the replies that contexts ask for.
+type lossyDatabase struct{ Database }
+
+func (db lossyDatabase) Run(ctx context.Context, f func(*client.Txn) error) error {
+	err := db.Database.Run(ctx, f)
+	if lost, _ := ctx.Value(lostReplyKey{}).(*atomic.Bool); err == nil && lost != nil && !lost.Swap(true) {
+		return client.ErrUndetermined
+	}
+	return err
+}

@@ -1,0 +1,91 @@
+// Orders runs one order service in two designs under the same load and faults, and prints what each got wrong. The guide has a
+// page about it: doc/orders.md.
+//
+//	service.go                  the service, and the records that both designs share
+//	cluster.go                  the design on one replicated database
+//	units.go, units_*.go        the design on isolated databases, after an article about WeChat Pay (InfoQ China, 2020-02-19)
+//	load.go, compare.go         buyers, and the schedule of faults
+//	machines.go, report.go      processes; the table and the chart
+//
+// # Invariants
+//
+//  1. In both designs an order's number is unique, and of a payment and a closing that race one wins.
+//  2. In both designs no money is lost or made. With units the sum is right only when the outboxes are empty.
+//  3. In the cluster a cart has at most one order. With units it may have several.
+//
+// # What it leaves out
+//
+// The standbys of a unit, data centers, the copy for complex queries, and the storage of the route table.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"tinykv/examples/internal/front"
+)
+
+// config has the flags.
+type config struct {
+	program, scheduler string
+	rate               int
+	timeout            time.Duration
+}
+
+func main() {
+	log.SetFlags(0)
+	log.SetPrefix("orders: ")
+	var cfg config
+	flag.StringVar(&cfg.program, "kv", "bin/kv", "`path` of the server, which make orders builds")
+	flag.StringVar(&cfg.scheduler, "scheduler", "", "`address` of a cluster to use instead of a new one; its faults are then yours to make")
+	flag.IntVar(&cfg.rate, "rate", 40, "buyers per second")
+	flag.DurationVar(&cfg.timeout, "timeout", 900*time.Millisecond, "how long a caller waits; a unit gets a third of it")
+	flag.Parse()
+	if flag.NArg() > 0 || cfg.rate < 1 || cfg.rate > 10_000 || cfg.timeout <= 0 {
+		log.Fatal("there are no arguments, -rate is from 1 to 10000, and -timeout is positive: see -help")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	outcomes, err := run(ctx, cfg, os.Stdout)
+	switch {
+	case ctx.Err() != nil:
+		log.Fatal("interrupted")
+	case err != nil:
+		log.Fatal(err)
+	}
+	printReport(os.Stdout, cfg.rate, outcomes)
+}
+
+// run starts the machines, runs the comparison, and removes them with their data.
+func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, _ error) {
+	dir, err := os.MkdirTemp("", "tinykv-orders-")
+	if err != nil {
+		return none, err
+	}
+	defer os.RemoveAll(dir)
+	m := &machines{program: cfg.program, dir: dir}
+	defer m.close()
+	fmt.Fprintln(progress, "starting the databases")
+	var db database
+	if cfg.scheduler == "" {
+		db, err = m.start(ctx, machineCount)
+	} else if db.client, err = front.Connect(ctx, cfg.scheduler); err == nil {
+		defer db.client.Close()
+		fmt.Fprintln(progress, "no machine of the given cluster is stopped: pause and kill its leader yourself")
+	}
+	if err != nil {
+		return none, err
+	}
+	units, err := m.startUnits(ctx, cfg.timeout)
+	if err != nil {
+		return none, err
+	}
+	return comparison{rate: cfg.rate, timeout: cfg.timeout, progress: progress}.run(ctx, units, clusterDesign(db))
+}

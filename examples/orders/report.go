@@ -1,0 +1,58 @@
+// The table and the chart of the comparison.
+
+package main
+
+import (
+	"embed"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+)
+
+//go:embed service.go cluster.go units.go units_routes.go units_outbox.go units_cold.go
+var sources embed.FS
+
+// linesOfCode counts the lines of the files that match a pattern, without comments and empty lines.
+func linesOfCode(pattern string) (n int) {
+	names, _ := fs.Glob(sources, pattern)
+	for _, name := range names {
+		text, _ := sources.ReadFile(name)
+		for line := range strings.Lines(string(text)) {
+			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func printReport(w io.Writer, rate int, outcomes [2]outcome) {
+	units, cluster := outcomes[0], outcomes[1]
+	row := func(name string, a, b any) { fmt.Fprintf(w, "%-36s %8v %8v\n", name, a, b) }
+	row(fmt.Sprintf("\n%-36s", fmt.Sprint(rate*len(schedule), " buyers")), "units", "cluster")
+	row("failed creations", units.failed.creations, cluster.failed.creations)
+	row("failed queries", units.failed.queries, cluster.failed.queries)
+	row("failed payments", units.failed.payments, cluster.failed.payments)
+	row("failed transfers", units.failed.transfers, cluster.failed.transfers)
+	row("duplicate orders", units.duplicates, cluster.duplicates)
+	row("double payments", units.doublePayments, cluster.doublePayments)
+	row("audits that saw a wrong sum", units.failed.wrongSums, cluster.failed.wrongSums)
+	row(fmt.Sprint("sum of money, at first ", accountCount*openingBalance), units.cents, cluster.cents)
+	row(fmt.Sprintf("lines of code, beside %d shared", linesOfCode("service.go")), linesOfCode("units*.go"), linesOfCode("cluster.go"))
+
+	const width = 10 // of a bar at which all calls of a second fail
+	bar := func(failed int) string {
+		n := min((failed*width+rate-1)/rate, width)
+		return strings.Repeat("█", n) + strings.Repeat("·", width-n)
+	}
+	fmt.Fprintf(w, "\n     failed creations        failed queries\n  s  units      cluster      units      cluster\n")
+	for second, p := range schedule {
+		a, b := units.seconds[second], cluster.seconds[second]
+		if p == calm {
+			p = ""
+		}
+		line := fmt.Sprintf("%3d  %s %s   %s %s  %s", second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
+		fmt.Fprintln(w, strings.TrimRight(line, " "))
+	}
+}

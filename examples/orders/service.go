@@ -1,0 +1,199 @@
+// The service, and what both designs share: the records, and the rules by which they change within one database.
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"tinykv/kv/client"
+)
+
+// Service is an order system. After an error other than those below, the call may or may not have taken effect.
+type Service interface {
+	// Create returns the number of an order for a cart.
+	Create(ctx context.Context, cart Cart) (number string, err error)
+	// Query returns an order.
+	Query(ctx context.Context, number string) (Order, error)
+	// Change pays, closes or refunds an order. It is idempotent.
+	Change(ctx context.Context, number string, to State) error
+
+	// Open opens an account with a balance, unless it exists.
+	Open(ctx context.Context, account int, cents int64) error
+	// Transfer moves money. It is idempotent.
+	Transfer(ctx context.Context, t Transfer) error
+
+	// Orders and Sum are for audits: they return all orders, and the sum of all balances.
+	Orders(ctx context.Context) ([]Order, error)
+	Sum(ctx context.Context) (cents int64, err error)
+}
+
+// Errors after which nothing has changed.
+var (
+	ErrNotFound = errors.New("there is no such order or account")
+	ErrState    = errors.New("the order's state doesn't allow that")
+	ErrAmount   = errors.New("the amount isn't positive, or exceeds the balance")
+)
+
+// createAttempts is how often both designs try to create an order.
+const createAttempts = 3
+
+// Cart is what a buyer wants to pay. Its ID is chosen by the merchant, and should lead to one order.
+type Cart struct {
+	ID, Merchant string
+	Cents        int64
+}
+
+// Order is a cart with a number.
+type Order struct {
+	Number string
+	Cart   Cart
+	State  State
+}
+
+// State of an order: Created ──► Paid ──► Refunded, or Created ──► Closed.
+type State string
+
+// The states.
+const (
+	Created  State = "created"
+	Paid     State = "paid"
+	Closed   State = "closed"
+	Refunded State = "refunded"
+)
+
+var stateBefore = map[State]State{Paid: Created, Closed: Created, Refunded: Paid}
+
+// Transfer is a payment between two accounts.
+type Transfer struct {
+	ID       string
+	From, To int
+	Cents    int64
+}
+
+// Database runs transactions. A client.Client is one.
+type Database interface {
+	Run(ctx context.Context, f func(*client.Txn) error) error
+}
+
+// records are the pairs below a prefix, in one transaction. Their values are JSON.
+//
+//	order/NUMBER     the order
+//	payment/NUMBER   the cents that the buyer has paid
+//	account/N        the balance
+//	debit/ID         the transfer has left its account
+//	credit/ID        the transfer has reached its account
+type records struct {
+	ctx    context.Context
+	txn    *client.Txn
+	prefix string
+}
+
+// get reads a record into value. Error: also ErrNotFound.
+func (r records) get(key string, value any) error {
+	data, found, err := r.txn.Get(r.ctx, []byte(r.prefix+key))
+	switch {
+	case err != nil:
+		return err
+	case !found:
+		return fmt.Errorf("%w: %s", ErrNotFound, key)
+	}
+	return json.Unmarshal(data, value)
+}
+
+func (r records) put(key string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return r.txn.Set([]byte(r.prefix+key), data)
+}
+
+// below returns the range of the keys that have a prefix.
+func below(prefix string) client.ScanOptions {
+	return client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + "\xff")}
+}
+
+// list returns all records of a kind, such as "order/".
+func list[T any](r records, kind string) (values []T, _ error) {
+	for pair, err := range r.txn.Iterate(r.ctx, below(r.prefix+kind)) {
+		var value T
+		if err == nil {
+			err = json.Unmarshal(pair.Value, &value)
+		}
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, value)
+	}
+	return values, nil
+}
+
+// create writes a new order. Its number is a prefix and the start timestamp: a time and a sequence number, which this database
+// never repeats, even after a restart.
+func (r records) create(numberPrefix string, cart Cart) (number string, _ error) {
+	if cart.Cents <= 0 {
+		return "", ErrAmount
+	}
+	number = fmt.Sprint(numberPrefix, r.txn.StartTS())
+	return number, r.put("order/"+number, Order{number, cart, Created})
+}
+
+// change changes an order and its payment together.
+func (r records) change(number string, to State) error {
+	var order Order
+	if err := r.get("order/"+number, &order); err != nil || order.State == to {
+		return err
+	}
+	if order.State != stateBefore[to] {
+		return fmt.Errorf("%w: order %s is %s, and can't become %s", ErrState, number, order.State, to)
+	}
+	order.State = to
+	if err := r.put("payment/"+number, map[State]int64{Paid: order.Cart.Cents}[to]); err != nil {
+		return err
+	}
+	return r.put("order/"+number, order)
+}
+
+func accountKey(account int) string { return fmt.Sprint("account/", account) }
+
+func (r records) open(account int, cents int64) error {
+	if err := r.get(accountKey(account), new(int64)); !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	return r.put(accountKey(account), cents)
+}
+
+func (r records) debit(t Transfer) error {
+	if t.Cents <= 0 {
+		return ErrAmount
+	}
+	return r.book("debit/"+t.ID, t.From, -t.Cents)
+}
+
+func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
+
+// book changes a balance, unless the record entry says that this was done before.
+func (r records) book(entry string, account int, cents int64) error {
+	var balance int64
+	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	if err := r.get(accountKey(account), &balance); err != nil {
+		return err
+	}
+	if balance+cents < 0 {
+		return ErrAmount
+	}
+	return errors.Join(r.put(entry, cents), r.put(accountKey(account), balance+cents))
+}
+
+func (r records) sum() (cents int64, _ error) {
+	balances, err := list[int64](r, "account/")
+	for _, balance := range balances {
+		cents += balance
+	}
+	return cents, err
+}

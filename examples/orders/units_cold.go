@@ -1,0 +1,95 @@
+// Transactions in a unit, and the move of a unit to cold storage.
+//
+// During and after a move, a service with an old route table still writes to the old database, and those writes would be lost. So
+// the old database gets a fence: every transaction reads a fence key, and conflicts with the transaction that sets it.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"tinykv/kv/client"
+)
+
+const (
+	// fenceKeys is how many copies of the fence a unit has. Transactions that lock the same copy conflict with each other.
+	fenceKeys = 251
+	// copyBatch is how many records a move writes in one transaction.
+	copyBatch = 1000
+)
+
+var errMoved = errors.New("the unit is moving to cold storage, or has moved: try again with the newest route table")
+
+func unitPrefix(unit int) string { return fmt.Sprintf("orders/unit/%d/", unit) }
+func fenceKey(unit int, n uint64) []byte {
+	return fmt.Appendf(nil, "orders/fence/%d/%d", unit, n%fenceKeys)
+}
+
+// read runs a transaction that doesn't write in a unit.
+func (u *Units) read(ctx context.Context, unit int, f func(records) error) error {
+	units := u.routes.Table().Units
+	if unit < 1 || unit > len(units) {
+		return fmt.Errorf("%w: there is no unit %d", ErrNotFound, unit)
+	}
+	ctx, cancel := context.WithTimeout(ctx, u.timeout)
+	defer cancel()
+	return units[unit-1].DB.Run(ctx, func(txn *client.Txn) error {
+		switch _, fenced, err := txn.Get(ctx, fenceKey(unit, txn.StartTS())); {
+		case err != nil:
+			return err
+		case fenced:
+			return errMoved
+		}
+		return f(records{ctx, txn, unitPrefix(unit)})
+	})
+}
+
+// write runs a transaction that writes in a unit. It can't commit after the fence is set.
+func (u *Units) write(ctx context.Context, unit int, f func(records) error) error {
+	return u.read(ctx, unit, func(r records) error {
+		return errors.Join(f(r), r.txn.LockAtCommit(fenceKey(unit, r.txn.StartTS())))
+	})
+}
+
+// MoveToCold moves a unit's records to another database, which may hold other units, too. The orders keep their numbers, and can't
+// be reached during the copy. After an error, call it again.
+func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
+	hot := u.routes.Table().Units[unit-1].DB
+	if hot == cold {
+		return nil
+	}
+	u.routes.Edit(unit, func(r *Route) { r.Full = true })
+	var pairs []client.Pair
+	err := hot.Run(ctx, func(txn *client.Txn) (err error) {
+		for n := range uint64(fenceKeys) {
+			err = errors.Join(err, txn.Set(fenceKey(unit, n), nil))
+		}
+		return err
+	})
+	if err == nil {
+		err = hot.Run(ctx, func(txn *client.Txn) (err error) {
+			pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(pairs, copyBatch) {
+		err := cold.Run(ctx, func(txn *client.Txn) (err error) {
+			for _, pair := range batch {
+				err = errors.Join(err, txn.Set(pair.Key, pair.Value))
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	u.routes.Edit(unit, func(r *Route) { r.DB = cold })
+	return nil
+}

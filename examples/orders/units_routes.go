@@ -1,0 +1,117 @@
+// The route table, the probes, and the choice of a unit for a new order.
+
+package main
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Route describes a unit.
+type Route struct {
+	DB        Database
+	Weight    int    // its share of new orders; a unit with a new release starts with a small one
+	Partition string // it takes new orders only of this partition's merchants
+	Blocked   bool   // an operator has suspended new orders
+	Full      bool   // it takes no new orders any more
+}
+
+// Table is the route table.
+type Table struct {
+	Units      []Route           // unit n is at index n-1. None is ever removed: its orders keep their numbers.
+	Partitions map[string]string // by merchant; others are in the partition ""
+}
+
+// Routes holds a Table that may change while it is used.
+type Routes struct {
+	mu    sync.Mutex
+	table Table
+}
+
+// Table returns the current table, which must not be changed.
+func (r *Routes) Table() Table {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.table
+}
+
+func (r *Routes) change(f func(*Table)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := Table{slices.Clone(r.table.Units), map[string]string{}}
+	maps.Copy(next.Partitions, r.table.Partitions)
+	f(&next)
+	r.table = next
+}
+
+// Add adds a unit and returns its id. That is all that growth takes: no order moves.
+func (r *Routes) Add(route Route) (unit int) {
+	r.change(func(t *Table) { t.Units, unit = append(t.Units, route), len(t.Units)+1 })
+	return unit
+}
+
+// Edit changes the route of a unit that exists.
+func (r *Routes) Edit(unit int, edit func(*Route)) {
+	r.change(func(t *Table) { edit(&t.Units[unit-1]) })
+}
+
+// Assign sends a merchant's new orders to the units of a partition.
+func (r *Routes) Assign(merchant, partition string) {
+	r.change(func(t *Table) { t.Partitions[merchant] = partition })
+}
+
+func (r Route) takesOrders() bool { return r.Weight > 0 && !r.Blocked && !r.Full }
+
+// choose returns the unit for a new order, by smooth weighted round robin: each candidate gains its weight in credits, and the
+// richest pays for all. So even a short burst of one merchant is spread by weight.
+func (u *Units) choose(merchant string, tried map[int]bool) (unit int, found bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	table := u.routes.Table()
+	var healthy, condemned []int
+	for i, route := range table.Units {
+		switch {
+		case !route.takesOrders() || route.Partition != table.Partitions[merchant] || tried[i+1]:
+		case u.condemned[i+1]:
+			condemned = append(condemned, i+1)
+		default:
+			healthy = append(healthy, i+1)
+		}
+	}
+	candidates := healthy
+	if len(healthy) == 0 { // perhaps it is the prober that has failed
+		candidates = condemned
+	}
+	if len(candidates) == 0 {
+		return 0, false
+	}
+	total := 0
+	for _, id := range candidates {
+		u.credits[id] += table.Units[id-1].Weight
+		total += table.Units[id-1].Weight
+	}
+	unit = slices.MaxFunc(candidates, func(a, b int) int { return u.credits[a] - u.credits[b] })
+	u.credits[unit] -= total
+	return unit, true
+}
+
+// probeMerchant owns the orders of probes.
+const probeMerchant = "probe"
+
+// Probe places a real order in each unit. Until the next probe, new orders avoid the units that failed or were too slow.
+func (u *Units) Probe(ctx context.Context) {
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	for i, route := range u.routes.Table().Units {
+		if route.takesOrders() {
+			probes.Go(func() {
+				_, err := u.createIn(ctx, i+1, Cart{Merchant: probeMerchant, Cents: 1})
+				u.mu.Lock()
+				defer u.mu.Unlock()
+				u.condemned[i+1] = err != nil
+			})
+		}
+	}
+}

@@ -1,0 +1,268 @@
+// One test for each mechanism of the design "units".
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/examples/internal/testcluster"
+	"tinykv/kv/client"
+)
+
+// link is the connection to a unit.
+type link struct {
+	db           Database
+	down         atomic.Bool
+	calls        atomic.Int64
+	before       func() error // if not nil, it runs first, and may fail the call
+	beforeCommit func()
+}
+
+var errDown = errors.New("the unit is down")
+
+func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
+	if l.calls.Add(1); l.down.Load() {
+		return errDown
+	}
+	if l.before != nil {
+		if err := l.before(); err != nil {
+			return err
+		}
+	}
+	return l.db.Run(ctx, func(txn *client.Txn) error {
+		err := f(txn)
+		if hook := l.beforeCommit; hook != nil {
+			l.beforeCommit = nil
+			hook()
+		}
+		return err
+	})
+}
+
+// fixture is a service whose first three links are units. Units have their own prefixes, so their links share one store. Only the
+// fifth link, which is for cold storage, has its own.
+type fixture struct {
+	*Units
+	store testcluster.Cluster
+	links []*link
+}
+
+func newFixture(t *testing.T, links int) fixture {
+	f, routes := fixture{store: testcluster.Start(t, 1)}, &Routes{}
+	for i := range links {
+		f.links = append(f.links, &link{db: f.store.Client})
+		if i < 3 {
+			routes.Add(Route{DB: lossyDatabase{f.links[i]}, Weight: 10})
+		} else if i == 4 {
+			f.links[i].db = testcluster.Start(t, 1).Client
+		}
+	}
+	f.Units = NewUnits(routes, testcluster.Patience)
+	return f
+}
+
+// calls returns how often each link was used since the last time.
+func (f fixture) calls() (counts []int64) {
+	for _, l := range f.links {
+		counts = append(counts, l.calls.Swap(0))
+	}
+	return counts
+}
+
+func createFor(t *testing.T, s Service, merchant string, n int) (numbers []string) {
+	for i := range n {
+		number, err := s.Create(t.Context(), Cart{fmt.Sprint(i), merchant, 100})
+		require.NoError(t, err)
+		numbers = append(numbers, number)
+	}
+	return numbers
+}
+
+func create(t *testing.T, s Service, n int) []string { return createFor(t, s, "shop", n) }
+
+func byUnit(numbers []string) map[int]int {
+	counts := map[int]int{}
+	for _, number := range numbers {
+		counts[unitOf(number)]++
+	}
+	return counts
+}
+
+func stateOf(t *testing.T, s Service, number string) State {
+	order, err := s.Query(t.Context(), number)
+	require.NoError(t, err)
+	return order.State
+}
+
+func sum(t *testing.T, s Service) int64 {
+	cents, err := s.Sum(t.Context())
+	require.NoError(t, err)
+	return cents
+}
+
+func orderCount(t *testing.T, s Service) int {
+	orders, err := s.Orders(t.Context())
+	require.NoError(t, err)
+	return len(orders)
+}
+
+func TestNumberNamesTheOnlyUnitThatIsAsked(t *testing.T) {
+	f := newFixture(t, 3)
+	numbers := create(t, f, 6)
+	assert.Equal(t, map[int]int{1: 2, 2: 2, 3: 2}, byUnit(numbers), "one merchant is spread evenly")
+	f.calls()
+	require.NoError(t, f.Change(t.Context(), numbers[1], Paid))
+	assert.Equal(t, Paid, stateOf(t, f, numbers[1]))
+	assert.Equal(t, []int64{0, 2, 0}, f.calls())
+}
+
+func TestNumbersAreUniqueAfterRestarts(t *testing.T) {
+	f := newFixture(t, 3)
+	create(t, f, 6)
+	require.NoError(t, f.store.Restart(t.Context(), f.store.Stores()[0]))
+	create(t, NewUnits(f.routes, testcluster.Patience), 6)
+	assert.Equal(t, 12, orderCount(t, f))
+}
+
+func TestFailedCreationIsTriedOnAnotherUnit(t *testing.T) {
+	f := newFixture(t, 3)
+	old := create(t, f, 3)
+	f.links[0].down.Store(true)
+	assert.NotContains(t, byUnit(create(t, f, 9)), 1)
+	assert.ErrorIs(t, f.Change(t.Context(), old[0], Paid), errDown, "an order of that unit")
+	assert.NoError(t, f.Change(t.Context(), old[1], Paid), "an order of another unit")
+}
+
+func TestCreationHasABoundedNumberOfAttempts(t *testing.T) {
+	f := newFixture(t, 4)
+	f.routes.Add(Route{DB: f.links[3], Weight: 10})
+	for _, l := range f.links {
+		l.down.Store(true)
+	}
+	_, err := f.Create(t.Context(), Cart{Cents: 1})
+	assert.ErrorIs(t, err, errDown)
+	assert.ElementsMatch(t, []int64{1, 1, 1, 0}, f.calls())
+}
+
+func TestLostReplyLeavesADuplicateOnlyWithUnits(t *testing.T) {
+	f := newFixture(t, 3)
+	for s, want := range map[Service]int{f.Units: 2, Cluster{lossyDatabase{f.store.Client}, "cluster/"}: 1} {
+		_, err := s.Create(context.WithValue(t.Context(), lostReplyKey{}, new(atomic.Bool)), Cart{Cents: 1})
+		require.NoError(t, err)
+		assert.Equal(t, want, orderCount(t, s), "%T", s)
+	}
+}
+
+func TestAfterAProbeNoCreationWaitsForADeadUnit(t *testing.T) {
+	f := newFixture(t, 3)
+	f.links[0].down.Store(true)
+	f.Probe(t.Context())
+	f.calls()
+	create(t, f, 6)
+	assert.Equal(t, []int64{0, 3, 3}, f.calls())
+	f.links[0].down.Store(false)
+	f.Probe(t.Context())
+	assert.Equal(t, 2, byUnit(create(t, f, 6))[1], "orders of the unit after its recovery")
+}
+
+func TestCreationsContinueIfProbesCondemnAllUnits(t *testing.T) {
+	f := newFixture(t, 3)
+	cutOff, cut := context.WithCancel(t.Context())
+	cut()
+	f.Probe(cutOff)
+	require.Equal(t, map[int]bool{1: true, 2: true, 3: true}, f.condemned)
+	assert.Len(t, byUnit(create(t, f, 3)), 3)
+}
+
+func TestBlockedUnitServesOnlyItsOldOrders(t *testing.T) {
+	f := newFixture(t, 3)
+	old := create(t, f, 3)[0]
+	f.routes.Edit(1, func(r *Route) { r.Blocked = true })
+	assert.NotContains(t, byUnit(create(t, f, 6)), 1)
+	assert.NoError(t, f.Change(t.Context(), old, Paid))
+	f.routes.Edit(1, func(r *Route) { r.Blocked = false })
+	assert.Contains(t, byUnit(create(t, f, 3)), 1, "the route table changes without a restart")
+}
+
+func TestImportantMerchantHasItsOwnPartition(t *testing.T) {
+	f := newFixture(t, 3)
+	f.routes.Edit(3, func(r *Route) { r.Partition = "airlines" })
+	f.routes.Assign("airline", "airlines")
+	assert.Equal(t, map[int]int{3: 4}, byUnit(createFor(t, f, "airline", 4)))
+	assert.Equal(t, map[int]int{1: 2, 2: 2}, byUnit(create(t, f, 4)))
+}
+
+func TestBrokenReleaseHarmsOnlyItsShare(t *testing.T) {
+	f := newFixture(t, 3)
+	f.routes.Edit(3, func(r *Route) { r.Weight = 1 })
+	numbers := create(t, f, 21)
+	f.links[2].before = func() error { return errors.New("a bug of the new release") }
+	failed := 0
+	for _, number := range numbers {
+		if f.Change(t.Context(), number, Paid) != nil {
+			failed++
+		}
+	}
+	assert.Equal(t, 1, failed, "of 21 payments")
+}
+
+func TestGrowthMovesNoOrder(t *testing.T) {
+	f := newFixture(t, 4)
+	old := create(t, f, 3)
+	f.calls()
+	assert.Equal(t, 4, f.routes.Add(Route{DB: f.links[3], Weight: 10}))
+	assert.Equal(t, map[int]int{1: 2, 2: 2, 3: 2, 4: 2}, byUnit(create(t, f, 8)))
+	for _, number := range old {
+		stateOf(t, f, number)
+	}
+	assert.Equal(t, []int64{3, 3, 3, 2}, f.calls(), "the creations and the queries, and nothing else")
+}
+
+func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
+	f := newFixture(t, 5)
+	number := create(t, f, 3)[0]
+	require.NoError(t, f.Change(t.Context(), number, Paid))
+	f.links[4].down.Store(true)
+	require.ErrorIs(t, f.MoveToCold(t.Context(), 1, f.links[4]), errDown)
+	f.links[4].down.Store(false)
+	require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4]))
+	f.links[0].down.Store(true)
+	assert.NoError(t, f.Change(t.Context(), number, Refunded))
+	assert.NotContains(t, byUnit(create(t, f, 4)), 1)
+}
+
+func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
+	f := newFixture(t, 5)
+	number := create(t, f, 1)[0]
+	stale := NewUnits(&Routes{table: f.routes.Table()}, testcluster.Patience)
+	f.links[0].beforeCommit = func() { require.NoError(t, f.MoveToCold(t.Context(), 1, f.links[4])) }
+	assert.ErrorIs(t, stale.Change(t.Context(), number, Paid), errMoved, "a payment that began before the move")
+	assert.Equal(t, Created, stateOf(t, f, number))
+}
+
+func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
+	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} { // the check, the debit, the credit
+		f := newFixture(t, 3)
+		require.NoError(t, errors.Join(f.Open(t.Context(), 0, 100), f.Open(t.Context(), 1, 100)))
+		left := steps
+		crash := func() error {
+			if left--; left < 0 {
+				return errors.New("the service has crashed")
+			}
+			return nil
+		}
+		f.links[0].before, f.links[1].before = crash, crash
+		_ = f.Transfer(t.Context(), Transfer{"t", 0, 1, 30})
+		f.links[0].before, f.links[1].before = nil, nil
+		assert.Equal(t, sumAfterCrash, sum(t, f), "after %d steps", steps)
+		require.NoError(t, errors.Join(f.Relay(t.Context()), f.Relay(t.Context())))
+		assert.EqualValues(t, 200, sum(t, f), "after %d steps and the relay", steps)
+	}
+}

@@ -1,0 +1,188 @@
+// What a command works with: its arguments, its keys, and their fields.
+
+package main
+
+// Redis's errors. Clients compare their texts.
+const (
+	errSyntax     = "ERR syntax error"
+	errWrongType  = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	errNotInteger = "ERR value is not an integer or out of range"
+	errNotFloat   = "ERR value is not a valid float"
+	errNoSuchKey  = "ERR no such key"
+)
+
+// call is one command in a transaction. Its first refusal becomes its reply, and from then on its writes do nothing. So a command
+// is written as if all went well. It only has to check its arguments in Redis's order, and before its first write.
+type call struct {
+	t *transaction
+	*options
+	name string
+	args []string // without the name
+
+	objects map[string]*object // by meta key
+	refusal string
+}
+
+func (t *transaction) newCall(opts *options) *call {
+	return &call{t: t, options: opts, objects: map[string]*object{}}
+}
+
+// run executes a command and returns its reply.
+func (c *call) run(req request) reply {
+	c.name, c.args = req.name, req.args
+	if keys := req.keyArgs(); len(keys) > 1 { // one round trip for all of them
+		for i, key := range keys {
+			keys[i] = keysOf(c.db).key(key)
+		}
+		c.t.readMetas(keys...)
+	}
+	answer := req.run(c)
+	if c.refusal != "" {
+		return errorReply(c.refusal)
+	}
+	c.save()
+	return answer
+}
+
+// save writes the meta pairs of the keys that the command has changed.
+func (c *call) save() {
+	for _, o := range c.objects {
+		if o.changed {
+			c.t.store(o)
+		}
+	}
+}
+
+// refuse makes text the reply, unless there was an earlier refusal. It returns no reply.
+func (c *call) refuse(text string) reply {
+	if c.refusal == "" {
+		c.refusal = text
+	}
+	return ""
+}
+
+// refuseIf refuses the command if a condition holds.
+func (c *call) refuseIf(condition bool, text string) {
+	if condition {
+		c.refuse(text)
+	}
+}
+
+// lookup returns a key of any kind. It returns the same object for the same key.
+func (c *call) lookup(key string) *object { return c.object(keysOf(c.db).key(key)) }
+
+func (c *call) object(metaKey string) *object {
+	if c.objects[metaKey] == nil {
+		c.objects[metaKey] = c.t.load(metaKey)
+	}
+	return c.objects[metaKey]
+}
+
+// lookupString returns a key that must be a string or missing.
+func (c *call) lookupString(key string) *object {
+	o := c.lookup(key)
+	c.refuseIf(o.count > 0, errWrongType)
+	return o
+}
+
+// collection returns a key that must have a kind. A missing key is an empty collection, which its first element creates.
+func (c *call) collection(key string, k kind) *object {
+	o := c.lookup(key)
+	switch {
+	case o.kind == k:
+	case o.exists():
+		c.refuse(errWrongType)
+		return &object{}
+	default:
+		o.meta = meta{kind: k, value: c.t.newID()}
+	}
+	return o
+}
+
+// replace gives a key another value, of any kind. The zero meta deletes it.
+func (c *call) replace(o *object, m meta) {
+	if c.refusal == "" && (o.exists() || m.kind != kindNone) {
+		c.t.discard(o.meta)
+		o.meta, o.changed = m, true
+	}
+}
+
+// put writes an element of a collection.
+func (c *call) put(o *object, key, value string) {
+	if c.refusal == "" {
+		o.changed = true
+		c.t.set(key, value)
+	}
+}
+
+// remove deletes an element of a collection.
+func (c *call) remove(o *object, key string) {
+	if c.refusal == "" {
+		o.changed = true
+		c.t.delete(key)
+	}
+}
+
+// getFields returns the values of those fields or members that exist.
+func (c *call) getFields(o *object, names ...string) map[string]string {
+	found := map[string]string{}
+	if o.count == 0 {
+		return found
+	}
+	keys := make([]string, len(names))
+	for i, name := range names {
+		keys[i] = o.fields().key(name)
+	}
+	for i, value := range c.t.get(keys...) {
+		if value != nil {
+			found[names[i]] = string(value)
+		}
+	}
+	return found
+}
+
+// allFields returns all fields or members with their values.
+func (c *call) allFields(o *object) map[string]string {
+	found := map[string]string{}
+	for _, pair := range c.t.scan(o.fields().from(0), ascending, o.count) {
+		found[o.fields().name(pair.Key)] = string(pair.Value)
+	}
+	return found
+}
+
+// setField writes a field or member. known is the result of getFields for it, and is kept up to date.
+func (c *call) setField(o *object, known map[string]string, name, value string) {
+	if _, found := known[name]; !found {
+		o.count++
+	}
+	known[name] = value
+	c.put(o, o.fields().key(name), value)
+}
+
+// removeField deletes a field or member that exists.
+func (c *call) removeField(o *object, name string) {
+	o.count--
+	c.remove(o, o.fields().key(name))
+}
+
+// length returns the command that counts the elements of a collection.
+func length(k kind) handler {
+	return func(c *call) reply { return integer(c.collection(c.args[0], k).count) }
+}
+
+// hasField returns HEXISTS or SISMEMBER.
+func hasField(k kind) handler {
+	return func(c *call) reply { return integer(len(c.getFields(c.collection(c.args[0], k), c.args[1]))) }
+}
+
+// removeFields returns HDEL or SREM.
+func removeFields(k kind) handler {
+	return func(c *call) reply {
+		o := c.collection(c.args[0], k)
+		found := c.getFields(o, c.args[1:]...)
+		for name := range found {
+			c.removeField(o, name)
+		}
+		return integer(len(found))
+	}
+}

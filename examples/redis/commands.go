@@ -1,0 +1,209 @@
+// The table of commands.
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+type handler func(*call) reply
+
+// access says what a command does to the data.
+type access uint8
+
+const (
+	noData access = iota
+	reads
+	writes
+)
+
+// keyPositions says which arguments are keys. Their latches are taken, and their meta pairs are read together.
+type keyPositions struct{ count, step int }
+
+var (
+	noKeys   = keyPositions{0, 1}
+	oneKey   = keyPositions{1, 1}
+	twoKeys  = keyPositions{2, 1}
+	allKeys  = keyPositions{maxCommandBytes, 1}
+	keyPairs = keyPositions{maxCommandBytes, 2}
+)
+
+type command struct {
+	arity  int // number of words with the name, as in Redis's documentation; -n: at least n
+	access access
+	keys   keyPositions
+	run    handler // nil: session.handle runs it
+}
+
+var commands = map[string]command{
+	"multi":   {1, noData, noKeys, nil},
+	"exec":    {1, noData, noKeys, nil},
+	"discard": {1, noData, noKeys, nil},
+	"watch":   {-2, noData, noKeys, nil},
+	"unwatch": {1, noData, noKeys, func(*call) reply { return ok }}, // in a block it has no effect
+
+	"ping":     {-1, noData, noKeys, ping},
+	"echo":     {2, noData, noKeys, func(c *call) reply { return bulk(c.args[0]) }},
+	"select":   {2, noData, noKeys, selectDB},
+	"hello":    {-1, noData, noKeys, hello},
+	"client":   {-2, noData, noKeys, clientCommand},
+	"info":     {-1, noData, noKeys, info},
+	"config":   {-2, noData, noKeys, config},
+	"debug":    {-2, noData, noKeys, alreadySo("reload", "loadaof", "set-active-expire", "quicklist-packed-threshold")},
+	"memory":   {-2, reads, noKeys, memory},
+	"function": {-2, noData, noKeys, alreadySo("flush")},
+
+	"del":         {-2, writes, allKeys, del},
+	"unlink":      {-2, writes, allKeys, del},
+	"exists":      {-2, reads, allKeys, exists},
+	"type":        {2, reads, oneKey, typeOf},
+	"rename":      {3, writes, twoKeys, rename},
+	"renamenx":    {3, writes, twoKeys, rename},
+	"expire":      {-3, writes, oneKey, expire(inSeconds)},
+	"pexpire":     {-3, writes, oneKey, expire(inMillis)},
+	"expireat":    {-3, writes, oneKey, expire(atSeconds)},
+	"pexpireat":   {-3, writes, oneKey, expire(atMillis)},
+	"ttl":         {2, reads, oneKey, ttl(inSeconds)},
+	"pttl":        {2, reads, oneKey, ttl(inMillis)},
+	"expiretime":  {2, reads, oneKey, ttl(atSeconds)},
+	"pexpiretime": {2, reads, oneKey, ttl(atMillis)},
+	"persist":     {2, writes, oneKey, persist},
+	"keys":        {2, reads, noKeys, keys},
+	"scan":        {-2, reads, noKeys, scanKeys},
+	"dbsize":      {1, reads, noKeys, dbSize},
+	"flushdb":     {-1, writes, noKeys, flush},
+	"flushall":    {-1, writes, noKeys, flush},
+
+	"get":         {2, reads, oneKey, get},
+	"mget":        {-2, reads, allKeys, mget},
+	"strlen":      {2, reads, oneKey, strlen},
+	"getrange":    {4, reads, oneKey, getRange},
+	"set":         {-3, writes, oneKey, set},
+	"setnx":       {3, writes, oneKey, msetNX},
+	"setex":       {4, writes, oneKey, setEx(inSeconds)},
+	"psetex":      {4, writes, oneKey, setEx(inMillis)},
+	"mset":        {-3, writes, keyPairs, mset},
+	"msetnx":      {-3, writes, keyPairs, msetNX},
+	"getset":      {3, writes, oneKey, getSet},
+	"getdel":      {2, writes, oneKey, getDel},
+	"getex":       {-2, writes, oneKey, getEx},
+	"append":      {3, writes, oneKey, appendString},
+	"setrange":    {4, writes, oneKey, setRange},
+	"incr":        {2, writes, oneKey, func(c *call) reply { return incrBy(c, 1) }},
+	"decr":        {2, writes, oneKey, func(c *call) reply { return incrBy(c, -1) }},
+	"incrby":      {3, writes, oneKey, func(c *call) reply { return incrBy(c, c.int(c.args[1])) }},
+	"decrby":      {3, writes, oneKey, decrBy},
+	"incrbyfloat": {3, writes, oneKey, incrByFloat},
+
+	"hget":         {3, reads, oneKey, hget},
+	"hmget":        {-3, reads, oneKey, hmget},
+	"hstrlen":      {3, reads, oneKey, hstrlen},
+	"hexists":      {3, reads, oneKey, hasField(kindHash)},
+	"hlen":         {2, reads, oneKey, length(kindHash)},
+	"hgetall":      {2, reads, oneKey, hgetAll},
+	"hkeys":        {2, reads, oneKey, hgetAll},
+	"hvals":        {2, reads, oneKey, hgetAll},
+	"hscan":        {-3, reads, oneKey, scanFields(kindHash)},
+	"hset":         {-4, writes, oneKey, hset},
+	"hmset":        {-4, writes, oneKey, hset},
+	"hsetnx":       {4, writes, oneKey, hsetNX},
+	"hdel":         {-3, writes, oneKey, removeFields(kindHash)},
+	"hincrby":      {4, writes, oneKey, hincrBy},
+	"hincrbyfloat": {4, writes, oneKey, hincrByFloat},
+
+	"sismember":   {3, reads, oneKey, hasField(kindSet)},
+	"smismember":  {-3, reads, oneKey, smisMember},
+	"scard":       {2, reads, oneKey, length(kindSet)},
+	"smembers":    {2, reads, oneKey, combine(union)},
+	"sunion":      {-2, reads, allKeys, combine(union)},
+	"sinter":      {-2, reads, allKeys, combine(intersection)},
+	"sdiff":       {-2, reads, allKeys, combine(difference)},
+	"sscan":       {-3, reads, oneKey, scanFields(kindSet)},
+	"sadd":        {-3, writes, oneKey, sadd},
+	"srem":        {-3, writes, oneKey, removeFields(kindSet)},
+	"spop":        {-2, writes, oneKey, spop},
+	"smove":       {4, writes, twoKeys, smove},
+	"sunionstore": {-3, writes, allKeys, combineAndStore(union)},
+	"sinterstore": {-3, writes, allKeys, combineAndStore(intersection)},
+	"sdiffstore":  {-3, writes, allKeys, combineAndStore(difference)},
+
+	"llen":      {2, reads, oneKey, length(kindList)},
+	"lindex":    {3, reads, oneKey, lindex},
+	"lrange":    {4, reads, oneKey, lrange},
+	"lpush":     {-3, writes, oneKey, push(left)},
+	"rpush":     {-3, writes, oneKey, push(right)},
+	"lpushx":    {-3, writes, oneKey, push(left)},
+	"rpushx":    {-3, writes, oneKey, push(right)},
+	"lpop":      {-2, writes, oneKey, pop(left)},
+	"rpop":      {-2, writes, oneKey, pop(right)},
+	"lmove":     {5, writes, twoKeys, func(c *call) reply { return lmove(c, c.side(c.args[2]), c.side(c.args[3])) }},
+	"rpoplpush": {3, writes, twoKeys, func(c *call) reply { return lmove(c, right, left) }},
+	"lset":      {4, writes, oneKey, lset},
+	"ltrim":     {4, writes, oneKey, ltrim},
+	"linsert":   {5, writes, oneKey, linsert},
+	"lrem":      {4, writes, oneKey, lrem},
+
+	"zcard":            {2, reads, oneKey, length(kindSortedSet)},
+	"zscore":           {3, reads, oneKey, zscore},
+	"zmscore":          {-3, reads, oneKey, zscore},
+	"zrank":            {3, reads, oneKey, zrank(ascending)},
+	"zrevrank":         {3, reads, oneKey, zrank(descending)},
+	"zcount":           {4, reads, oneKey, zcount(byScore)},
+	"zlexcount":        {4, reads, oneKey, zcount(byLex)},
+	"zrange":           {-4, reads, oneKey, zrange(byRank, ascending)},
+	"zrevrange":        {-4, reads, oneKey, zrange(byRank, descending)},
+	"zrangebyscore":    {-4, reads, oneKey, zrange(byScore, ascending)},
+	"zrevrangebyscore": {-4, reads, oneKey, zrange(byScore, descending)},
+	"zrangebylex":      {-4, reads, oneKey, zrange(byLex, ascending)},
+	"zrevrangebylex":   {-4, reads, oneKey, zrange(byLex, descending)},
+	"zscan":            {-3, reads, oneKey, scanFields(kindSortedSet)},
+	"zadd":             {-4, writes, oneKey, zadd},
+	"zincrby":          {4, writes, oneKey, zadd},
+	"zrem":             {-3, writes, oneKey, zrem},
+	"zremrangebyrank":  {4, writes, oneKey, zremRange(byRank)},
+	"zremrangebyscore": {4, writes, oneKey, zremRange(byScore)},
+	"zremrangebylex":   {4, writes, oneKey, zremRange(byLex)},
+	"zpopmin":          {-2, writes, oneKey, zpop(ascending)},
+	"zpopmax":          {-2, writes, oneKey, zpop(descending)},
+}
+
+// request is a command with its arguments.
+type request struct {
+	command
+	name string // in lower case
+	args []string
+}
+
+// parseRequest looks a command up, and checks the number of its arguments. An error is the text of the reply.
+func parseRequest(words []string) (request, error) {
+	name := strings.ToLower(words[0])
+	cmd, known := commands[name]
+	req := request{cmd, name, words[1:]}
+	switch {
+	case !known:
+		const limit = 128
+		quoted := ""
+		for _, arg := range req.args {
+			if len(quoted) < limit {
+				quoted += "'" + arg[:min(len(arg), limit-len(quoted))] + "' "
+			}
+		}
+		return req, errors.New("ERR unknown command '" + words[0][:min(len(words[0]), limit)] + "', with args beginning with: " + quoted)
+	case len(words) < -cmd.arity, cmd.arity > 0 && len(words) != cmd.arity:
+		return req, errors.New(errArity(name))
+	}
+	return req, nil
+}
+
+func errArity(name string) string {
+	return fmt.Sprintf("ERR wrong number of arguments for '%s' command", name)
+}
+
+func (r request) keyArgs() (keys []string) {
+	for i := 0; i < min(len(r.args), r.keys.count); i += r.keys.step {
+		keys = append(keys, r.args[i])
+	}
+	return keys
+}

@@ -1,0 +1,270 @@
+// Generated commands go to the front and to redis-server, and the replies must be the same.
+
+package main
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/examples/internal/testcluster"
+)
+
+var (
+	commandCount = flag.Int("commands", 8000, "how many generated commands are compared with redis-server")
+	seed         = flag.Uint64("seed", 1, "of the generated commands")
+)
+
+// templates of commands. A word in capitals is drawn from choices, and may be several words or none.
+var templates = strings.Split(`del KEY MAYBEKEY; unlink KEY; exists KEY MAYBEKEY; type KEY; rename KEY KEY; renamenx KEY KEY
+expire KEY SECONDS WHEN WHEN; pexpire KEY MILLIS WHEN; expireat KEY ATSECONDS WHEN WHEN; pexpireat KEY ATMILLIS WHEN
+ttl KEY; pttl KEY; expiretime KEY; pexpiretime KEY; persist KEY; keys PATTERN; dbsize; scan 0 count 1000 SCANOPTION SCANOPTION
+ping; ping VALUE; echo VALUE; select BADDB; nosuchcommand VALUE VALUE; flushdb FLUSHMODE
+multi; exec; exec; exec; exec; exec; exec; discard; watch KEY MAYBEKEY; watch KEY; unwatch; multi
+get STR; mget KEY STR; strlen STR; getrange STR INDEX INDEX; set STR VALUE; set STR VALUE SETOPTION SETOPTION SETOPTION; setnx STR VALUE
+setex STR SECONDS VALUE; psetex STR MILLIS VALUE; mset STR VALUE STR VALUE; msetnx STR VALUE STR VALUE; getset STR VALUE; getdel STR
+getex STR SETOPTION SETOPTION; append STR VALUE; setrange STR OFFSET VALUE; incr STR; decr STR; incrby STR INT; decrby STR INT
+incrbyfloat STR FLOAT; set STR INT; set STR FLOAT
+hget HASH NAME; hmget HASH NAME NAME; hstrlen HASH NAME; hexists HASH NAME; hlen HASH; hgetall HASH; hkeys HASH; hvals HASH
+hscan HASH 0 count 1000 SCANOPTION; hset HASH NAME VALUE NAME INT; hmset HASH NAME FLOAT; hsetnx HASH NAME VALUE; hdel HASH NAME NAME
+hincrby HASH NAME INT; hincrbyfloat HASH NAME FLOAT
+sismember SET NAME; smismember SET NAME NAME; scard SET; smembers SET; sunion SET SET; sinter SET SET; sdiff SET SET SET
+sscan SET 0 count 1000 SCANOPTION; sadd SET NAME NAME NAME; sadd SET NAME NAME; srem SET NAME NAME; spop SET COUNT; smove SET SET NAME
+sunionstore SET SET SET; sinterstore SET SET SET; sdiffstore SET SET SET
+llen LIST; lindex LIST INDEX; lrange LIST INDEX INDEX; lrange LIST 0 -1; lpush LIST NAME NAME NAME; rpush LIST NAME NAME NAME VALUE
+lpushx LIST NAME; rpushx LIST NAME NAME; lpop LIST COUNT; rpop LIST COUNT; lmove LIST LIST SIDE SIDE; rpoplpush LIST LIST
+lset LIST INDEX NAME; ltrim LIST INDEX INDEX; linsert LIST WHERE NAME NAME; lrem LIST INDEX NAME
+zcard ZSET; zscore ZSET NAME; zmscore ZSET NAME NAME; zrank ZSET NAME; zrevrank ZSET NAME; zcount ZSET BOUND BOUND
+zrange ZSET INDEX INDEX RANGEOPTION RANGEOPTION; zrange ZSET BOUND BOUND byscore RANGEOPTION RANGEOPTION; zrange ZSET 0 -1 withscores
+zrevrange ZSET INDEX INDEX RANGEOPTION; zrangebyscore ZSET BOUND BOUND RANGEOPTION RANGEOPTION
+zrevrangebyscore ZSET BOUND BOUND RANGEOPTION RANGEOPTION; zscan ZSET 0 count 1000 SCANOPTION
+zadd ZSET SCORE NAME SCORE NAME SCORE NAME; zadd ZSET ADDOPTION ADDOPTION SCORE NAME; zadd ZSET ADDOPTION SCORE NAME SCORE NAME
+zincrby ZSET SCORE NAME; zrem ZSET NAME NAME; zremrangebyrank ZSET INDEX INDEX; zremrangebyscore ZSET BOUND BOUND
+zpopmin ZSET COUNT; zpopmax ZSET COUNT
+zadd lex 7 NAME 7 NAME 7 NAME; zlexcount lex LEX LEX; zrange lex LEX LEX bylex RANGEOPTION; zrangebylex lex LEX LEX RANGEOPTION
+zrevrangebylex lex LEX LEX RANGEOPTION; zremrangebylex lex LEX LEX`, "\n")
+
+// choices for the words of templates, separated by "|". EMPTY is the empty string. No key expires during a run.
+var choices = map[string]string{
+	"STR": "s1|s2|s3|s1|s2|s3|KEY", "HASH": "h1|h2|h1|h2|h1|KEY", "SET": "t1|t2|t3|t1|t2|t3|KEY", "LIST": "l1|l2|l1|l2|l1|KEY",
+	"ZSET": "z1|z2|z1|z2|z1|KEY", "KEY": "s1|s2|s3|h1|h2|t1|t2|t3|l1|l2|z1|z2|EMPTY|\xff\x00", "MAYBEKEY": "|KEY",
+	"NAME":  "a|b|c|d|ab|a\x00|\xff|EMPTY|1|10",
+	"VALUE": "a|hello|EMPTY|\r\n|1|-5|007|1.5",
+	"INT":   "1|2|-3|0|100|-7|9223372036854775807|-9223372036854775808|9223372036854775808|+1|-0",
+	"FLOAT": "1|0.5|-2.25|3e2|10|-1|.5|5.|0x10|inf|-Infinity|nan|1e5000|1e-5000|1_0|INEXACT",
+	"SCORE": "1|2|3|-1|0|2|0.1|1.5|-2.5|1e17|1e-7|123456789012345678|inf|-inf|+inf|nan|1e400|1e-400|5e-324|0x1p2",
+	"INDEX": "0|1|2|3|5|-1|-2|-3|-5|100|-100|0|-1|9223372036854775807|-9223372036854775808", "OFFSET": "0|1|3|9|-1|9223372036854775807",
+	"COUNT": "||||0|1|2|3|9|-1", "SIDE": "left|Right|right|up", "WHERE": "before|After|after|beside", "BADDB": "16|-1|x|4294967296",
+	"BOUND":       "-inf|+inf|-inf|+inf|(inf|(-inf|0|(0|1|(1|2|(2|1.5|3|(|EMPTY|nan|1e400",
+	"LEX":         "-|+|-|+|[a|(a|[b|(c|[|(|[ab|(\xff|[\xff|a|+a",
+	"RANGEOPTION": "|||withscores|WithScores|rev|byscore|limit INDEX INDEX|limit 1 2|limit 1",
+	"ADDOPTION":   "|nx|Xx|gt|lt|ch|incr",
+	"SETOPTION":   "||||nx|Xx|get|keepttl|persist|ex SECONDS|px MILLIS|exat ATSECONDS|pxat ATMILLIS",
+	"SCANOPTION":  "|match PATTERN|match PATTERN|type string|type ZSet|type EMPTY|count 0|count x",
+	"FLUSHMODE":   "async|x|x|x|x|x|x|sync x", "WHEN": "|||nx|xx|Gt|lt",
+	"SECONDS": "LATER|LATER|LATER|LATER|0|-1|9223372036854775807|9223372036854775|-9223372036854775808", "MILLIS": "LATER|LATER|LATER|0|-1|9223372036854775807",
+	"ATSECONDS": "9000000000|9000000001|9100000000|9000000000|1|0|9223372036854776", "ATMILLIS": "9000000000000|9000000000499|9000000000500|1|-1",
+}
+
+func init() {
+	// Redis rounds such sums to the long double of its processor, and the front to that of x86.
+	choices["INEXACT"] = "0.25"
+	if runtime.GOARCH == "amd64" {
+		choices["INEXACT"] = "0.1|1e-18|-1e-30|123456789.123456789|1e25"
+	}
+}
+
+// generator draws commands.
+type generator struct{ *rand.Rand }
+
+func (g generator) pick(items []string) string { return items[g.IntN(len(items))] }
+
+func (g generator) expand(template string) (words []string) {
+	for word := range strings.SplitSeq(template, " ") {
+		switch options, known := choices[word]; {
+		case word == "":
+		case word == "EMPTY":
+			words = append(words, "")
+		case word == "LATER": // far apart, so that the time between two commands doesn't decide GT and LT
+			words = append(words, strconv.Itoa(1e8+1e7*g.IntN(1e6)))
+		case word == "PATTERN":
+			pattern := ""
+			for range g.IntN(5) {
+				pattern += g.pick(strings.Fields(`* * * ? ? [ ] [^ - \ a b s h t 1 2 [a-h] [1-2]`))
+			}
+			words = append(words, pattern)
+		case known:
+			words = append(words, g.expand(g.pick(strings.Split(options, "|")))...)
+		default:
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+// command returns a command. One in eight has an argument too few, too many, or a wrong one.
+func (g generator) command(templates []string) []string {
+	words := g.expand(g.pick(templates))
+	switch junk, last := g.pick([]string{"junk", "", "nx", " 1"}), len(words)-1; {
+	case strings.HasSuffix(words[0], "scan") || g.IntN(8) > 0: // without its COUNT a scan returns any part
+		return words
+	case g.IntN(3) == 0 && last > 0:
+		return words[:last]
+	case g.IntN(2) == 0 && last > 1:
+		words[2+g.IntN(last-1)] = junk
+		return words
+	default:
+		return append(words, junk)
+	}
+}
+
+func allTemplates() []string { return strings.Split(strings.Join(templates, "; "), "; ") }
+
+// comparison is a connection to each of the two servers.
+type comparison struct {
+	ours, theirs *connection
+	queued       []string // names of the commands in the open MULTI block; nil: there is none
+}
+
+// run sends a command to both servers and returns their replies, without what may differ.
+func (c *comparison) run(words []string) (got, want any) {
+	name := words[0]
+	got = c.ours.do(words...)
+	if name == "spop" {
+		return got, c.popTheSame(words, got)
+	}
+	want = c.theirs.do(words...)
+	switch results, executed := want.([]any); {
+	case name == "multi" && want == "+OK":
+		c.queued = []string{}
+	case want == "+QUEUED":
+		c.queued = append(c.queued, name)
+	case name == "exec" || name == "discard" && want == "+OK":
+		if ours, _ := got.([]any); executed && len(ours) == len(results) {
+			for i, name := range c.queued {
+				ours[i], results[i] = normalize(name, ours[i], results[i])
+			}
+		}
+		c.queued = nil
+	}
+	return normalize(name, got, want)
+}
+
+// popTheSame removes the members that the front has popped from Redis's set. It returns got if Redis could have replied that.
+func (c *comparison) popTheSame(words []string, got any) any {
+	popped, counted := got.([]any)
+	if text, _ := got.(string); strings.HasPrefix(text, "$") {
+		popped = []any{got}
+	}
+	if len(popped) == 0 {
+		return c.theirs.do(words...)
+	}
+	count := 1
+	if counted {
+		count, _ = strconv.Atoi(words[2])
+	}
+	size, _ := strconv.Atoi(c.theirs.do("scard", words[1]).(string)[1:])
+	for _, member := range popped {
+		if c.theirs.do("srem", words[1], member.(string)[1:]) != ":1" || len(popped) != min(count, size) {
+			return fmt.Sprintf("%d different members of the set", min(count, size))
+		}
+	}
+	return got
+}
+
+// normalize sorts replies whose order is arbitrary, and allows for the time between the two servers.
+func normalize(name string, got, want any) (any, any) {
+	switch name {
+	case "keys", "hkeys", "hvals", "smembers", "sunion", "sinter", "sdiff", "scan", "sscan":
+		return sorted(got, 1), sorted(want, 1)
+	case "hgetall", "hscan", "zscan":
+		return sorted(got, 2), sorted(want, 2)
+	case "ttl", "pttl", "expiretime", "pexpiretime":
+		var a, b int64
+		fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &a, &b)
+		slack := int64(testcluster.Patience.Seconds())
+		if name[0] == 'p' {
+			slack *= 1000
+		}
+		absolute := strings.HasSuffix(name, "time") && b/slack == map[byte]int64{'p': 9e12, 'e': 9e9}[name[0]]/slack
+		if a > 0 && b > 0 && max(a-b, b-a) < slack && !absolute {
+			return want, want
+		}
+	}
+	return got, want
+}
+
+// sorted sorts the groups of an array, or of the page of a scan.
+func sorted(answer any, groupSize int) any {
+	items, isArray := answer.([]any)
+	if !isArray {
+		return answer
+	}
+	if len(items) == 2 {
+		if page, isScan := items[1].([]any); isScan {
+			return []any{items[0], sorted(page, groupSize)}
+		}
+	}
+	var groups []string
+	for group := range slices.Chunk(items, groupSize) {
+		groups = append(groups, fmt.Sprintf("%q", group))
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
+	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "")
+	if info := dial(t, original).do("info", "server").(string); !strings.Contains(info, "redis_version:7.0.") {
+		t.Skipf("this test needs Redis 7.0, as in Debian 12: other versions have other options and error texts")
+	}
+	cluster := testcluster.Start(t, 1)
+	addr, all := startFront(t, cluster), allTemplates()
+	var streams sync.WaitGroup
+	for db := range databases { // each database has its own sequence of commands
+		streams.Go(func() {
+			t.Run(fmt.Sprint("db", db), func(t *testing.T) {
+				c, g := comparison{ours: dial(t, addr), theirs: dial(t, original)}, generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
+				c.run([]string{"select", strconv.Itoa(db)})
+				var recent []string
+				for i := 0; i < *commandCount/databases; {
+					words := g.command(all)
+					if words[0] == "spop" && c.queued != nil {
+						continue
+					}
+					i++
+					recent = append(recent[max(len(recent)-30, 0):], fmt.Sprintf("%q", words))
+					got, want := c.run(words)
+					require.Equal(t, want, got, "command %d, after\n%s\nreplay: go test ./redis -run '%s$' -commands %d -seed %d",
+						i, strings.Join(recent, "\n"), t.Name(), *commandCount, *seed)
+				}
+			})
+		})
+	}
+	streams.Wait()
+
+	require.Equal(t, "+OK", dial(t, addr).do("flushall"))
+	sweepAll(t, cluster.Client)
+	assert.Empty(t, storedPairs(t, cluster.Client, elementPrefix), "elements after FLUSHALL and a sweep")
+	assert.Len(t, storedPairs(t, cluster.Client, expiryPrefix), len(storedPairs(t, cluster.Client, metaPrefix)),
+		"only placeholders are left, each with one expiry")
+}
+
+func TestEveryDataCommandIsGenerated(t *testing.T) {
+	missing := maps.Clone(commands)
+	maps.DeleteFunc(missing, func(name string, c command) bool { return c.access == noData || name == "flushall" || name == "memory" })
+	for _, template := range allTemplates() {
+		delete(missing, strings.Fields(template)[0])
+	}
+	assert.Empty(t, slices.Collect(maps.Keys(missing)), "commands without a template")
+}

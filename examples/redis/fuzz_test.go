@@ -1,0 +1,59 @@
+// Fuzz targets for what the front parses itself.
+
+package main
+
+import (
+	"bufio"
+	"math"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func FuzzReadCommand(f *testing.F) {
+	for _, seed := range []string{"*2\r\n$3\r\nget\r\n$1\r\na\r\n", "set 'a b' \"c\\n\"\r\n", "*-1\r\n", "$3 abc\r\n", "*1\r\n$7000000\r\n"} {
+		f.Add(seed)
+	}
+	read := func(data string) ([]string, error) {
+		return readCommand(bufio.NewReaderSize(strings.NewReader(data), maxLineBytes))
+	}
+	f.Fuzz(func(t *testing.T, data string) {
+		if words, err := read(data); err == nil && len(words) > 0 {
+			_, _ = parseRequest(words)
+			again, err := read(string(bulks(words)))
+			require.NoError(t, err)
+			require.Equal(t, words, again)
+		}
+	})
+}
+
+func FuzzPattern(f *testing.F) {
+	f.Add("a*b?[c-e]*", "axxbyd")
+	f.Add(strings.Repeat("a*", 50)+"b", strings.Repeat("a", 100))
+	f.Add(`[^\]a-`, "b")
+	f.Fuzz(func(t *testing.T, pattern, name string) {
+		got := matches(pattern, name)
+		// Go's patterns are the same for plain text without classes.
+		special := func(r rune) bool { return r > '~' || r == '/' || r == '[' }
+		if want, err := path.Match(pattern, name); err == nil && name != "" && !strings.ContainsFunc(pattern+name, special) {
+			require.Equal(t, want, got)
+		}
+	})
+}
+
+func FuzzNumbers(f *testing.F) {
+	f.Add("1.5", "-0x1p-3")
+	f.Add("-inf", "1e4932")
+	f.Fuzz(func(t *testing.T, a, b string) {
+		c := &call{}
+		c.addFloats(c.longDouble(a, errNotFloat), c.longDouble(b, errNotFloat))
+		c = &call{}
+		if x, y := c.score(a), c.score(b); c.refusal == "" {
+			require.False(t, math.IsNaN(x))
+			require.Equal(t, x < y, encodeScore(x) < encodeScore(y), "the order of the index")
+			require.True(t, x == c.score(formatScore(decodeScore(encodeScore(x)))), "a score survives storage and printing")
+		}
+	})
+}

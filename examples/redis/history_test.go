@@ -1,0 +1,160 @@
+// Clients of two fronts, while a store and a front are killed.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/examples/internal/testcluster"
+)
+
+var operationCount = flag.Int64("operations", 600, "length of the history that is checked for linearizability")
+
+// operation reads one key of a pair and changes the same or the other one.
+type operation struct {
+	kind       string
+	pair, side int
+	value      int64
+}
+
+// apply is the model of an operation. It returns the reply and the next state.
+func (op operation) apply(pair [2]int64) (int64, [2]int64) {
+	seen := pair[op.side]
+	switch op.kind {
+	case "incr":
+		pair[op.side]++
+	case "getset":
+		pair[op.side] = op.value
+	case "multi":
+		pair[1-op.side] = op.value
+	}
+	return seen, pair
+}
+
+// send returns the value that the operation has found in its key.
+func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err error) {
+	key, other := fmt.Sprint(op.pair, "/", op.side), fmt.Sprint(op.pair, "/", 1-op.side)
+	switch op.kind {
+	case "incr":
+		seen, err = c.Incr(ctx, key).Result()
+		return seen - 1, err
+	case "getset":
+		return c.GetSet(ctx, key, op.value).Int64()
+	case "multi":
+		block := c.TxPipeline()
+		get := block.Get(ctx, key)
+		block.Set(ctx, other, op.value, 0)
+		if _, err := block.Exec(ctx); err != nil {
+			return 0, err
+		}
+		return get.Int64()
+	}
+	return c.Get(ctx, key).Int64()
+}
+
+// connect returns a client that never repeats a command.
+func connect(t *testing.T, addr string) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, ReadTimeout: testcluster.Patience})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
+	const clients, pairs = 8, 3
+	cluster := testcluster.Start(t, 3)
+	victim, victimAddr := startFrontProcess(t, cluster)
+	_, survivorAddr := startFrontProcess(t, cluster)
+	require.Equal(t, "+OK", dial(t, victimAddr).doAll("mset 0/0 0 0/1 0 1/0 0 1/1 0 2/0 0 2/1 0"))
+
+	var (
+		mu              sync.Mutex // guards histories
+		histories       [pairs][]porcupine.Operation
+		clock, started  atomic.Int64
+		unknown, atLast atomic.Int64
+		all             sync.WaitGroup
+	)
+	for id := range clients {
+		c, random := connect(t, []string{victimAddr, survivorAddr}[id%2]), rand.New(rand.NewPCG(*seed, uint64(id)))
+		all.Go(func() {
+			for n := started.Add(1); n <= *operationCount; n = started.Add(1) {
+				switch n {
+				case *operationCount / 3:
+					assert.NoError(t, cluster.KillLeader(t.Context()))
+				case *operationCount * 2 / 3:
+					victim.Kill()
+				}
+				op := operation{[]string{"get", "incr", "getset", "multi"}[random.IntN(4)], random.IntN(pairs), random.IntN(2), n * 1e6}
+				record := porcupine.Operation{ClientId: id, Input: op, Call: clock.Add(1)}
+				seen, err := op.send(t.Context(), c)
+				record.Output, record.Return = seen, clock.Add(1)
+				switch {
+				case err != nil && strings.HasPrefix(err.Error(), "ERR nothing was written"):
+					continue
+				case err != nil: // it may take effect at any later time
+					record.Output, record.Return = nil, math.MaxInt64
+					unknown.Add(1)
+					c = connect(t, survivorAddr)
+				case n > *operationCount*2/3:
+					atLast.Add(1)
+				}
+				mu.Lock()
+				histories[op.pair] = append(histories[op.pair], record)
+				mu.Unlock()
+			}
+		})
+	}
+	all.Wait()
+
+	t.Logf("%d operations, %d with an unknown outcome", *operationCount, unknown.Load())
+	assert.Positive(t, unknown.Load(), "operations that the killed front didn't answer")
+	assert.Greater(t, atLast.Load(), *operationCount/4, "operations that succeeded after both kills")
+	model := porcupine.Model{
+		Init: func() any { return [2]int64{} },
+		Step: func(state, input, output any) (bool, any) {
+			seen, next := input.(operation).apply(state.([2]int64))
+			return output == nil || output == seen, next
+		},
+	}
+	for pair, history := range histories {
+		assert.Equal(t, porcupine.Ok, porcupine.CheckOperationsTimeout(model, history, testcluster.Patience), "pair %d: %v", pair, history)
+	}
+}
+
+func TestWatchLosesNoUpdateBetweenFronts(t *testing.T) {
+	const clients, each = 4, 10
+	cluster := testcluster.Start(t, 1)
+	var all sync.WaitGroup
+	for range clients {
+		c := connect(t, startFront(t, cluster))
+		increment := func(tx *redis.Tx) error {
+			n, _ := tx.Get(t.Context(), "n").Int()
+			_, err := tx.TxPipelined(t.Context(), func(p redis.Pipeliner) error { return p.Set(t.Context(), "n", n+1, 0).Err() })
+			return err
+		}
+		all.Go(func() {
+			for done := 0; done < each; {
+				if err := c.Watch(t.Context(), increment, "n"); !errors.Is(err, redis.TxFailedErr) {
+					assert.NoError(t, err)
+					done++
+				}
+			}
+		})
+	}
+	all.Wait()
+	assert.Equal(t, "$"+strconv.Itoa(clients*each), dial(t, startFront(t, cluster)).do("get", "n"))
+}

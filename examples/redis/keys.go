@@ -1,0 +1,129 @@
+// Commands for keys of any kind, and expiry.
+
+package main
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+func del(c *call) reply {
+	n := 0
+	for _, key := range c.args {
+		if o := c.lookup(key); o.exists() {
+			c.replace(o, meta{})
+			n++
+		}
+	}
+	return integer(n)
+}
+
+func exists(c *call) reply {
+	n := 0
+	for _, key := range c.args {
+		if c.lookup(key).exists() {
+			n++
+		}
+	}
+	return integer(n)
+}
+
+func typeOf(c *call) reply { return status(c.lookup(c.args[0]).kind.String()) }
+
+// rename is RENAME and RENAMENX. The elements stay where they are.
+func rename(c *call) reply {
+	from, to := c.lookup(c.args[0]), c.lookup(c.args[1])
+	c.refuseIf(!from.exists(), errNoSuchKey)
+	if c.name == "renamenx" && to.exists() {
+		return integer(0)
+	}
+	if from != to {
+		c.replace(to, from.meta)
+		from.meta, from.changed = meta{}, true
+	}
+	if c.name == "renamenx" {
+		return integer(1)
+	}
+	return ok
+}
+
+// timeFormat is one of the four ways in which commands give an expiry.
+type timeFormat struct {
+	unitMillis int64
+	relative   bool
+}
+
+var (
+	inSeconds = timeFormat{1000, true}
+	inMillis  = timeFormat{1, true}
+	atSeconds = timeFormat{1000, false}
+	atMillis  = timeFormat{1, false}
+)
+
+// origin returns the time that 0 stands for.
+func (f timeFormat) origin(now int64) int64 {
+	if f.relative {
+		return now
+	}
+	return 0
+}
+
+// time returns an argument as Unix time in milliseconds. The argument must be at least lowest.
+func (c *call) time(text string, f timeFormat, lowest int64) int64 {
+	n, origin := c.int(text), f.origin(c.t.now)
+	c.refuseIf(n < lowest || n < math.MinInt64/f.unitMillis || n > (math.MaxInt64-origin)/f.unitMillis,
+		fmt.Sprintf("ERR invalid expire time in '%s' command", c.name))
+	return origin + n*f.unitMillis
+}
+
+// setExpiry gives an existing key an expiry, or deletes it if that time has come.
+func (c *call) setExpiry(o *object, at int64) {
+	if at <= c.t.now {
+		c.replace(o, meta{})
+	} else {
+		o.expiry, o.changed = at, true
+	}
+}
+
+func expire(f timeFormat) handler {
+	return func(c *call) reply {
+		has := map[string]bool{}
+		for _, arg := range c.args[2:] {
+			option := strings.ToLower(arg)
+			c.refuseIf(option != "nx" && option != "xx" && option != "gt" && option != "lt", "ERR Unsupported option "+arg)
+			has[option] = true
+		}
+		c.refuseIf(has["nx"] && len(has) > 1, "ERR NX and XX, GT or LT options at the same time are not compatible")
+		c.refuseIf(has["gt"] && has["lt"], "ERR GT and LT options at the same time are not compatible")
+		at, o := c.time(c.args[1], f, math.MinInt64), c.lookup(c.args[0])
+		never := o.expiry == 0
+		if !o.exists() || has["nx"] && !never || has["xx"] && never ||
+			has["gt"] && (never || at <= o.expiry) || has["lt"] && !never && at >= o.expiry {
+			return integer(0)
+		}
+		c.setExpiry(o, at)
+		return integer(1)
+	}
+}
+
+func ttl(f timeFormat) handler {
+	return func(c *call) reply {
+		switch o := c.lookup(c.args[0]); {
+		case !o.exists():
+			return integer(-2)
+		case o.expiry == 0:
+			return integer(-1)
+		default:
+			return integer((o.expiry - f.origin(c.t.now) + f.unitMillis/2) / f.unitMillis)
+		}
+	}
+}
+
+func persist(c *call) reply {
+	o := c.lookup(c.args[0])
+	if o.exists() && o.expiry != 0 {
+		o.expiry, o.changed = 0, true
+	}
+	return boolean(o.changed)
+}

@@ -1,0 +1,157 @@
+// How Redis's keys are stored. All pairs begin with "redis/".
+//
+//	m db hash key          → kind, expiry, and a string, or the id, count and head of a collection
+//	e id f hash field      → the value of a hash's field; nothing for a set's member; the score of a sorted set's member
+//	e id p position        → an element of a list
+//	e id s score member    → nothing: the order of a sorted set
+//	g id                   → nothing: the elements of this collection are garbage
+//	x time meta-key        → nothing: the key expires then
+//
+// Elements belong to an id and not to a name. So DEL and RENAME take constant time: they change only meta pairs.
+// Keys and fields are ordered by their hash, as in Redis. So the cursor of a scan is a hash, and every front can continue it.
+
+package main
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+)
+
+const (
+	metaPrefix    = "redis/m"
+	elementPrefix = "redis/e"
+	garbagePrefix = "redis/g"
+	expiryPrefix  = "redis/x"
+	// keyspaceKey has no value. Transactions that list keys lock it, since they can't lock keys that don't exist.
+	keyspaceKey = "redis/k"
+)
+
+// kind is the type of a key.
+type kind byte
+
+const (
+	kindNone        kind = iota
+	kindPlaceholder      // a missing key that is watched
+	kindString
+	kindHash
+	kindSet
+	kindList
+	kindSortedSet
+)
+
+func (k kind) String() string {
+	return [...]string{"none", "none", "string", "hash", "set", "list", "zset"}[k]
+}
+
+// meta is the value of a meta pair. The zero value is a missing key.
+type meta struct {
+	kind   kind
+	expiry int64  // Unix time in milliseconds; 0: never
+	count  int64  // of a collection's elements
+	head   int64  // position of a list's first element
+	value  string // the string, or the id of the collection
+}
+
+const metaHeaderBytes = 1 + 3*8
+
+func (m meta) exists() bool { return m.kind == kindString || m.count > 0 }
+
+func (m meta) encode() string {
+	return string([]byte{byte(m.kind)}) + encodeInt(m.expiry) + encodeInt(m.count) + encodeInt(m.head) + m.value
+}
+
+func (t *transaction) decodeMeta(b []byte) meta {
+	if b == nil {
+		return meta{}
+	}
+	if len(b) < metaHeaderBytes || kind(b[0]) > kindSortedSet {
+		t.abort(fmt.Errorf("another program has written a pair below %q", metaPrefix))
+		return meta{}
+	}
+	return meta{kind(b[0]), decodeInt(b[1:]), decodeInt(b[9:]), decodeInt(b[17:]), string(b[metaHeaderBytes:])}
+}
+
+// encodeInt returns 8 bytes that are ordered as the numbers are.
+func encodeInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
+func decodeInt(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
+
+// hashBits is few enough for clients that keep a cursor in a float.
+const hashBits = 53
+
+func hashOf(name string) int64 {
+	sum := sha256.Sum256([]byte(name))
+	return int64(binary.BigEndian.Uint64(sum[:])>>(64-hashBits)) | 1 // cursor 0 ends a scan
+}
+
+// table is the prefix of pairs that are ordered by the hash of a name: the keys of a database, or the fields of a collection.
+type table string
+
+func keysOf(db byte) table { return table(metaPrefix + string([]byte{db})) }
+
+func (t table) key(name string) string { return string(t) + encodeInt(hashOf(name)) + name }
+func (t table) name(key []byte) string { return string(key[len(t)+8:]) }
+
+// from returns the span of the names whose hash is at least hash.
+func (t table) from(hash int64) span {
+	return span{string(t) + encodeInt(hash), withPrefix(string(t)).end}
+}
+
+func (m meta) fields() table                    { return table(elementPrefix + m.value + "f") }
+func (m meta) position(i int64) string          { return elementPrefix + m.value + "p" + encodeInt(m.head+i) }
+func (m meta) scorePrefix() string              { return elementPrefix + m.value + "s" }
+func expiryKey(at int64, metaKey string) string { return expiryPrefix + encodeInt(at) + metaKey }
+
+// newID returns an id that no other collection has: timestamps never repeat.
+func (t *transaction) newID() string {
+	t.ids++
+	return string(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, t.txn.StartTS()), t.ids))
+}
+
+func (t *transaction) isPast(expiry int64) bool { return expiry != 0 && expiry < t.now }
+
+// object is a key while a command works on it.
+type object struct {
+	meta    // as the command sees it: an expired key is missing
+	metaKey string
+	stored  meta
+	changed bool // the meta pair must be written, even if it stays the same: see invariant 2
+}
+
+// load returns the object of a meta key.
+func (t *transaction) load(metaKey string) *object {
+	t.readMetas(metaKey)
+	o := &object{metaKey: metaKey, stored: t.decodeMeta(t.metas[metaKey])}
+	if !t.isPast(o.stored.expiry) {
+		o.meta = o.stored
+	}
+	return o
+}
+
+// store writes the meta pair of an object, and keeps the index of expiries in step. An empty collection is deleted.
+func (t *transaction) store(o *object) {
+	if t.isPast(o.stored.expiry) {
+		t.discard(o.stored)
+	}
+	if o.stored.expiry != 0 {
+		t.delete(expiryKey(o.stored.expiry, o.metaKey))
+	}
+	if !o.exists() && o.kind != kindPlaceholder {
+		t.metas[o.metaKey] = nil
+		t.delete(o.metaKey)
+		return
+	}
+	if o.expiry != 0 {
+		t.set(expiryKey(o.expiry, o.metaKey), "")
+	}
+	value := o.encode()
+	t.metas[o.metaKey] = []byte(value)
+	t.set(o.metaKey, value)
+}
+
+// discard leaves the elements of a collection to the sweeper.
+func (t *transaction) discard(m meta) {
+	if m.count > 0 {
+		t.set(garbagePrefix+m.value, "")
+	}
+}

@@ -1,0 +1,205 @@
+// Lists. Their elements have consecutive positions, from the head on. So both ends and any index take constant time, and only
+// LINSERT and LREM rewrite the list.
+
+package main
+
+import (
+	"slices"
+	"strings"
+)
+
+// side is an end of a list.
+type side bool
+
+const (
+	left  side = false
+	right side = true
+)
+
+func (c *call) side(text string) side {
+	c.refuseIf(!strings.EqualFold(text, "left") && !strings.EqualFold(text, "right"), errSyntax)
+	return side(strings.EqualFold(text, "right"))
+}
+
+// elements returns count elements from an index on.
+func (c *call) elements(o *object, first, count int64) (values []string) {
+	for _, pair := range c.t.scan(span{o.position(first), o.position(first + count)}, ascending, count) {
+		values = append(values, string(pair.Value))
+	}
+	return values
+}
+
+func (c *call) push(o *object, s side, values ...string) {
+	for _, value := range values {
+		index := o.count
+		if s == left {
+			o.head, index = o.head-1, 0
+		}
+		o.count++
+		c.put(o, o.position(index), value)
+	}
+}
+
+// cut removes count elements from one end.
+func (c *call) cut(o *object, s side, count int64) {
+	for range count {
+		o.count--
+		if s == right {
+			c.remove(o, o.position(o.count))
+		} else {
+			c.remove(o, o.position(0))
+			o.head++
+		}
+	}
+}
+
+// pop removes up to count elements from one end, and returns them from the outside in.
+func (c *call) pop(o *object, s side, count int64) (values []string) {
+	count = min(count, o.count)
+	if s == left {
+		values = c.elements(o, 0, count)
+	} else {
+		values = c.elements(o, o.count-count, count)
+		slices.Reverse(values)
+	}
+	c.cut(o, s, count)
+	return values
+}
+
+// rewrite replaces the elements of a list, and keeps its expiry.
+func (c *call) rewrite(o *object, values []string) {
+	c.replace(o, meta{kind: kindList, value: c.t.newID(), expiry: o.expiry})
+	c.push(o, right, values...)
+}
+
+// push returns LPUSH and LPUSHX, or their twins.
+func push(s side) handler {
+	return func(c *call) reply {
+		o := c.collection(c.args[0], kindList)
+		if o.exists() || !strings.HasSuffix(c.name, "x") {
+			c.push(o, s, c.args[1:]...)
+		}
+		return integer(o.count)
+	}
+}
+
+func pop(s side) handler {
+	return func(c *call) reply {
+		c.refuseIf(len(c.args) > 2, errArity(c.name))
+		count, counted := c.optionalCount()
+		switch o := c.collection(c.args[0], kindList); {
+		case !counted:
+			return firstOf(c.pop(o, s, 1))
+		case !o.exists():
+			return nullArray
+		default:
+			return bulks(c.pop(o, s, count))
+		}
+	}
+}
+
+func firstOf(values []string) reply {
+	if len(values) == 0 {
+		return null
+	}
+	return bulk(values[0])
+}
+
+func lmove(c *call, from, to side) reply {
+	source := c.collection(c.args[0], kindList)
+	if !source.exists() {
+		return null
+	}
+	target := c.collection(c.args[1], kindList)
+	values := c.pop(source, from, 1)
+	c.push(target, to, values...)
+	return firstOf(values)
+}
+
+// index returns an argument as an index from the head, and whether the list has it.
+func (c *call) index(o *object, text string) (int64, bool) {
+	i := c.int(text)
+	if i < 0 {
+		i += o.count
+	}
+	return i, 0 <= i && i < o.count
+}
+
+func lindex(c *call) reply {
+	if o := c.collection(c.args[0], kindList); o.exists() {
+		if i, found := c.index(o, c.args[1]); found {
+			return firstOf(c.elements(o, i, 1))
+		}
+	}
+	return null
+}
+
+func lset(c *call) reply {
+	o := c.collection(c.args[0], kindList)
+	c.refuseIf(!o.exists(), errNoSuchKey)
+	i, found := c.index(o, c.args[1])
+	c.refuseIf(!found, "ERR index out of range")
+	c.put(o, o.position(i), c.args[2])
+	return ok
+}
+
+// listRange returns the list and the range that the arguments name.
+func (c *call) listRange() (o *object, first, count int64) {
+	start, stop := c.int(c.args[1]), c.int(c.args[2])
+	o = c.collection(c.args[0], kindList)
+	first, count = indexRange(start, stop, o.count)
+	return o, first, count
+}
+
+func lrange(c *call) reply { return bulks(c.elements(c.listRange())) }
+
+func ltrim(c *call) reply {
+	o, first, count := c.listRange()
+	o.changed = o.exists() // for WATCH, even if nothing is removed
+	c.cut(o, left, first)
+	c.cut(o, right, o.count-count)
+	return ok
+}
+
+func linsert(c *call) reply {
+	after := strings.EqualFold(c.args[1], "after")
+	c.refuseIf(!after && !strings.EqualFold(c.args[1], "before"), errSyntax)
+	o := c.collection(c.args[0], kindList)
+	if !o.exists() {
+		return integer(0)
+	}
+	values := c.elements(o, 0, o.count)
+	i := slices.Index(values, c.args[2])
+	if i < 0 {
+		return integer(-1)
+	}
+	if after {
+		i++
+	}
+	c.rewrite(o, slices.Insert(values, i, c.args[3]))
+	return integer(o.count)
+}
+
+// lrem removes up to n equal elements: from the head if n is positive, from the tail if it is negative, and all if it is 0.
+func lrem(c *call) reply {
+	n, o := c.int(c.args[1]), c.collection(c.args[0], kindList)
+	values, removed := c.elements(o, 0, o.count), int64(0)
+	if n < 0 {
+		slices.Reverse(values)
+	}
+	var kept []string
+	for _, value := range values {
+		if value == c.args[2] && (n == 0 || removed != n && removed != -n) {
+			removed++
+		} else {
+			kept = append(kept, value)
+		}
+	}
+	if n < 0 {
+		slices.Reverse(kept)
+	}
+	if removed > 0 {
+		c.rewrite(o, kept)
+	}
+	return integer(removed)
+}

@@ -1,0 +1,135 @@
+// Numbers as Redis reads, adds and prints them.
+
+package main
+
+import (
+	"math"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// parseInt accepts only the shortest form of a number: not "+1", "01" or "-0".
+func parseInt(text string) (int64, bool) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || strconv.FormatInt(n, 10) != text {
+		return 0, false
+	}
+	return n, true
+}
+
+// int returns an argument that must be an integer.
+func (c *call) int(text string) int64 {
+	n, valid := parseInt(text)
+	c.refuseIf(!valid, errNotInteger)
+	return n
+}
+
+// optionalCount returns the argument after the key of a command that pops, and whether it is given.
+func (c *call) optionalCount() (n int64, given bool) {
+	if len(c.args) == 1 {
+		return 1, false
+	}
+	n, valid := parseInt(c.args[1])
+	c.refuseIf(!valid || n < 0, "ERR value is out of range, must be positive")
+	return max(n, 0), true
+}
+
+// add returns a + b, which must not overflow.
+func (c *call) add(a, b int64) int64 {
+	c.refuseIf((a+b > a) != (b > 0), "ERR increment or decrement would overflow")
+	return a + b
+}
+
+// indexRange returns the first index and the number of elements from start to stop, both inclusive. Negative indexes count from
+// the end.
+func indexRange(start, stop, length int64) (first, count int64) {
+	if start < 0 {
+		start = max(start+length, 0)
+	}
+	if stop < 0 {
+		stop += length
+	}
+	if stop = min(stop, length-1); start > stop {
+		return 0, 0
+	}
+	return start, stop - start + 1
+}
+
+// floatSyntax is what C's strtod accepts, except for NaN. The groups are the digits of a decimal or of a hexadecimal number.
+var floatSyntax = regexp.MustCompile(`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
+
+// goFloat translates a float from C's syntax to Go's. ordinary reports whether it is written as neither zero nor infinity.
+func goFloat(text string) (translated string, ordinary, valid bool) {
+	text = strings.ToLower(text)
+	groups := floatSyntax.FindStringSubmatch(text)
+	if groups == nil {
+		return "", false, false
+	}
+	if groups[2] != "" && !strings.Contains(text, "p") {
+		text += "p0"
+	}
+	return strings.TrimSuffix(text, "inity"), strings.Trim(groups[1]+groups[2], "0.") != "", true
+}
+
+// score returns an argument that must be a score.
+func (c *call) score(text string) float64 {
+	text, ordinary, valid := goFloat(text)
+	f, err := strconv.ParseFloat(text, 64)
+	c.refuseIf(!valid || err != nil || ordinary && f == 0, errNotFloat)
+	return f
+}
+
+func formatScore(f float64) string {
+	if math.IsInf(f, 0) {
+		return strings.TrimPrefix(strings.ToLower(strconv.FormatFloat(f, 'g', -1, 64)), "+")
+	}
+	return strconv.FormatFloat(f, 'g', 17, 64)
+}
+
+// formatScannedScore prints large integers without an exponent, as ZSCAN does for a small sorted set.
+func formatScannedScore(f float64) string {
+	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
+		return strconv.FormatInt(int64(f), 10)
+	}
+	return formatScore(f)
+}
+
+// INCRBYFLOAT computes with the long double of x86 processors, and that shows in its results.
+const (
+	longDoubleBits   = 64
+	longDoubleMaxExp = 16384
+	longDoubleMinExp = -16444
+	longDoubleBytes  = 5 << 10 // of its text
+)
+
+// longDouble returns a number for addFloats, or refuses the command with errText.
+func (c *call) longDouble(text, errText string) *big.Float {
+	if len(text) < longDoubleBytes {
+		text, ordinary, valid := goFloat(text)
+		f, _, err := big.ParseFloat(text, 0, longDoubleBits, big.ToNearestEven)
+		if valid && err == nil && (!ordinary || isLongDouble(f) && f.Sign() != 0) {
+			return f
+		}
+	}
+	c.refuse(errText)
+	return new(big.Float)
+}
+
+func isLongDouble(f *big.Float) bool {
+	return !f.IsInf() && f.MantExp(nil) >= longDoubleMinExp && f.MantExp(nil) <= longDoubleMaxExp
+}
+
+// addFloats returns the text of a + b.
+func (c *call) addFloats(a, b *big.Float) string {
+	if a.IsInf() || b.IsInf() || !isLongDouble(a.Add(a, b)) {
+		c.refuse("ERR increment would produce NaN or Infinity")
+		return ""
+	}
+	text := strings.TrimSuffix(strings.TrimRight(a.Text('f', 17), "0"), ".")
+	if text == "-0" {
+		return "0"
+	}
+	return text
+}

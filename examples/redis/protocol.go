@@ -1,0 +1,155 @@
+// RESP2, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are read here, because redcon's reader
+// has no limits, and panics on a length that overflows.
+
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/tidwall/redcon"
+)
+
+// Limits of a request.
+const (
+	maxLineBytes    = 64 << 10  // of an inline command, as in Redis
+	maxValueBytes   = 6_000_000 // of an argument or a string: with its header it fits into a value of the cluster
+	maxCommandBytes = 64 << 20  // of a command, and of the commands of a MULTI block
+	argumentBytes   = 64        // what an argument counts beyond its length
+	maxBulkBytes    = 512 << 20 // beyond this a length is malformed, as in Redis
+)
+
+// errTooLarge means that a command was skipped. The connection can go on.
+var errTooLarge = fmt.Errorf("ERR an argument has more than %d bytes, or the command more than %d", maxValueBytes, maxCommandBytes)
+
+// protocolError means that the start of the next command is unknown, so the connection must be closed.
+type protocolError string
+
+func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
+
+// readCommand returns the words of the next command, which may be none. The buffer of r must have maxLineBytes.
+// Errors: errTooLarge, protocolError, those of r.
+func readCommand(r *bufio.Reader) ([]string, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return nil, err
+	}
+	if !strings.HasPrefix(line, "*") {
+		return splitInline(line)
+	}
+	count, valid := parseInt(line[1:])
+	if !valid || count >= 1<<31 {
+		return nil, protocolError("invalid multibulk length")
+	}
+	var words []string
+	size, tooLarge := int64(0), false
+	for range count {
+		length, err := readBulkLength(r)
+		if err != nil {
+			return nil, err
+		}
+		size += length + argumentBytes
+		tooLarge = tooLarge || length > maxValueBytes || size > maxCommandBytes
+		if tooLarge {
+			if _, err := r.Discard(int(length) + 2); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		word := make([]byte, length+2)
+		if _, err := io.ReadFull(r, word); err != nil {
+			return nil, err
+		}
+		if string(word[length:]) != "\r\n" {
+			return nil, protocolError("invalid bulk length")
+		}
+		words = append(words, string(word[:length]))
+	}
+	if tooLarge {
+		return nil, errTooLarge
+	}
+	return words, nil
+}
+
+func readBulkLength(r *bufio.Reader) (int64, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return 0, err
+	}
+	if !strings.HasPrefix(line, "$") {
+		return 0, protocolError(fmt.Sprintf("expected '$', got '%s'", (line + " ")[:1]))
+	}
+	length, valid := parseInt(line[1:])
+	if !valid || length < 0 || length > maxBulkBytes {
+		return 0, protocolError("invalid bulk length")
+	}
+	return length, nil
+}
+
+func readLine(r *bufio.Reader) (string, error) {
+	line, err := r.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return "", protocolError("too big inline request")
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(string(line), "\n"), "\r"), err
+}
+
+// splitInline splits a command as people type it, with spaces and quotes.
+func splitInline(line string) (words []string, _ error) {
+	// The leading space keeps redcon from taking the line for another of its formats.
+	_, args, _, _, err := redcon.ReadNextCommand([]byte(" "+line+"\r\n"), nil)
+	if err != nil {
+		return nil, protocolError("unbalanced quotes in request")
+	}
+	for _, arg := range args {
+		words = append(words, string(arg))
+	}
+	return words, nil
+}
+
+// reply is an encoded reply.
+type reply string
+
+const (
+	ok        reply = "+OK\r\n"
+	null      reply = "$-1\r\n"
+	nullArray reply = "*-1\r\n"
+)
+
+func status(text string) reply         { return reply(redcon.AppendString(nil, text)) }
+func errorReply(text string) reply     { return reply(redcon.AppendError(nil, text)) }
+func bulk(text string) reply           { return reply(redcon.AppendBulkString(nil, text)) }
+func integer[T int | int64](n T) reply { return reply(redcon.AppendInt(nil, int64(n))) }
+
+func boolean(b bool) reply {
+	if b {
+		return integer(1)
+	}
+	return integer(0)
+}
+
+func bulkOrNull(text string, found bool) reply {
+	if !found {
+		return null
+	}
+	return bulk(text)
+}
+
+func array(items ...reply) reply {
+	b := redcon.AppendArray(nil, len(items))
+	for _, item := range items {
+		b = append(b, item...)
+	}
+	return reply(b)
+}
+
+func bulks(texts []string) reply {
+	b := redcon.AppendArray(nil, len(texts))
+	for _, text := range texts {
+		b = redcon.AppendBulkString(b, text)
+	}
+	return reply(b)
+}

@@ -1,0 +1,188 @@
+// Commands that go through many keys or fields: the SCAN family, KEYS, DBSIZE and FLUSHDB.
+
+package main
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tinykv/kv/client"
+)
+
+// existing returns the objects of those meta pairs that are keys.
+func (c *call) existing(pairs []client.Pair) (objects []*object) {
+	c.t.read = append(c.t.read, []byte(keyspaceKey))
+	for _, pair := range pairs {
+		c.t.metas[string(pair.Key)] = pair.Value
+		c.t.read = append(c.t.read, pair.Key)
+		if o := c.object(string(pair.Key)); o.exists() {
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+// everyKey returns the keys whose meta pairs have a prefix.
+func (c *call) everyKey(prefix table) []*object {
+	return c.existing(c.t.scan(withPrefix(string(prefix)), ascending, math.MaxInt))
+}
+
+func dbSize(c *call) reply { return integer(len(c.everyKey(keysOf(c.db)))) }
+
+func keys(c *call) reply {
+	var names []string
+	for _, o := range c.everyKey(keysOf(c.db)) {
+		if name := keysOf(c.db).name([]byte(o.metaKey)); matches(c.args[0], name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return bulks(names)
+}
+
+// flush is FLUSHDB and FLUSHALL.
+func flush(c *call) reply {
+	if mode := strings.ToLower(strings.Join(c.args, " ")); len(c.args) > 0 && mode != "sync" && mode != "async" {
+		return c.refuse(errSyntax)
+	}
+	prefix := keysOf(c.db)
+	if c.name == "flushall" {
+		prefix = metaPrefix
+	}
+	for _, o := range c.everyKey(prefix) {
+		c.replace(o, meta{})
+	}
+	return ok
+}
+
+// scanOptions are the arguments of a scan after its cursor.
+type scanOptions struct {
+	count   int64
+	pattern string
+	kind    *string // nil: any
+}
+
+func (c *call) cursor(text string) int64 {
+	n, err := strconv.ParseUint(strings.TrimLeft(text, "+-"), 10, 64)
+	c.refuseIf(err != nil && text != "", "ERR invalid cursor")
+	return int64(min(n, 1<<hashBits))
+}
+
+func (c *call) scanOptions(args []string) scanOptions {
+	opts := scanOptions{count: 10, pattern: "*"}
+	for pair := range slices.Chunk(args, 2) {
+		switch option := strings.ToLower(pair[0]); {
+		case len(pair) < 2:
+			c.refuse(errSyntax)
+		case option == "count":
+			opts.count = c.int(pair[1])
+			c.refuseIf(opts.count < 1, errSyntax)
+		case option == "match":
+			opts.pattern = pair[1]
+		case option == "type" && c.name == "scan":
+			opts.kind = &pair[1]
+		default:
+			c.refuse(errSyntax)
+		}
+	}
+	return opts
+}
+
+// page returns the pairs of a table from a cursor on, and the next cursor: the hash of the first name that is left, or 0.
+func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next reply) {
+	count = min(max(count, 1), math.MaxInt32)
+	pairs = c.t.scan(names.from(cursor), ascending, count+1)
+	if int64(len(pairs)) <= count {
+		return pairs, bulk("0")
+	}
+	return pairs[:count], bulk(strconv.FormatInt(hashOf(names.name(pairs[count].Key)), 10))
+}
+
+func scanKeys(c *call) reply {
+	cursor, opts := c.cursor(c.args[0]), c.scanOptions(c.args[1:])
+	pairs, next := c.page(keysOf(c.db), cursor, opts.count)
+	var names []string
+	for _, o := range c.existing(pairs) {
+		name := keysOf(c.db).name([]byte(o.metaKey))
+		if matches(opts.pattern, name) && (opts.kind == nil || strings.EqualFold(*opts.kind, o.kind.String())) {
+			names = append(names, name)
+		}
+	}
+	return array(next, bulks(names))
+}
+
+// scanFields returns HSCAN, SSCAN or ZSCAN.
+func scanFields(k kind) handler {
+	return func(c *call) reply {
+		cursor, o := c.cursor(c.args[1]), c.collection(c.args[0], k)
+		if !o.exists() {
+			return array(bulk("0"), array())
+		}
+		opts := c.scanOptions(c.args[2:])
+		pairs, next := c.page(o.fields(), cursor, opts.count)
+		var items []string
+		for _, pair := range pairs {
+			switch name := o.fields().name(pair.Key); {
+			case !matches(opts.pattern, name):
+			case k == kindHash:
+				items = append(items, name, string(pair.Value))
+			case k == kindSortedSet:
+				items = append(items, name, formatScannedScore(decodeScore(string(pair.Value))))
+			default:
+				items = append(items, name)
+			}
+		}
+		return array(next, bulks(items))
+	}
+}
+
+func sortedNames(fields map[string]string) []string { return slices.Sorted(maps.Keys(fields)) }
+
+// matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. After a mismatch it returns to the last star only,
+// so no pattern takes more than len(pattern) * len(name) steps.
+func matches(pattern, name string) bool {
+	if name == "" { // Redis's matcher needs at least one byte, and a lone star bypasses it
+		return pattern == "" || pattern == "*"
+	}
+	var afterStar, retry string // the rests of pattern and name for the next try
+	starred := false
+	for name != "" {
+		if rest, found := strings.CutPrefix(pattern, "*"); found {
+			pattern, afterStar, retry, starred = rest, rest, name, true
+		} else if rest, matched := matchByte(pattern, name[0]); matched {
+			pattern, name = rest, name[1:]
+		} else if starred {
+			retry = retry[1:]
+			pattern, name = afterStar, retry
+		} else {
+			return false
+		}
+	}
+	return strings.Trim(pattern, "*") == ""
+}
+
+// matchByte matches b against the first item of a pattern, and returns the rest of the pattern.
+func matchByte(pattern string, b byte) (rest string, matched bool) {
+	switch {
+	case pattern == "":
+		return "", false
+	case pattern[0] == '\\' && len(pattern) > 1:
+		return pattern[2:], pattern[1] == b
+	case pattern[0] != '[':
+		return pattern[1:], pattern[0] == b || pattern[0] == '?'
+	}
+	class, negated := strings.CutPrefix(pattern[1:], "^")
+	for class != "" && class[0] != ']' {
+		low, high, length := class[0], class[0], 1
+		if class[0] == '\\' && len(class) > 1 {
+			low, high, length = class[1], class[1], 2
+		} else if len(class) > 2 && class[1] == '-' {
+			low, high, length = min(class[0], class[2]), max(class[0], class[2]), 3
+		}
+		class, matched = class[length:], matched || low <= b && b <= high
+	}
+	return strings.TrimPrefix(class, "]"), matched != negated
+}

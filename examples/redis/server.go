@@ -1,0 +1,132 @@
+// Commands about the connection and the server, as far as clients, redis-benchmark and Redis's own tests need them.
+
+package main
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	redisVersion = "7.0.15" // whose replies this front gives
+	databases    = 16
+)
+
+func ping(c *call) reply {
+	if len(c.args) == 0 {
+		return status("PONG")
+	}
+	c.refuseIf(len(c.args) > 1, errArity(c.name))
+	return bulk(c.args[0])
+}
+
+func selectDB(c *call) reply {
+	db := c.int(c.args[0])
+	c.refuseIf(db != int64(int32(db)), "ERR value is out of range, value must between -2147483648 and 2147483647")
+	c.refuseIf(db < 0 || db >= databases, "ERR DB index is out of range")
+	if c.refusal == "" {
+		c.db = byte(db)
+	}
+	return ok
+}
+
+// hello refuses RESP3. Clients then fall back to RESP2.
+func hello(c *call) reply {
+	c.refuseIf(len(c.args) > 0 && c.args[0] != "2", "NOPROTO unsupported protocol version")
+	c.refuseIf(len(c.args) > 1, "ERR HELLO takes no options here, and there is no authentication")
+	return array(bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion), bulk("proto"), integer(2),
+		bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"), bulk("modules"), array())
+}
+
+func clientCommand(c *call) reply {
+	switch sub := strings.ToLower(c.args[0]); {
+	case sub == "setname" && len(c.args) == 2:
+		c.clientName = c.args[1]
+		return ok
+	case sub == "getname" && len(c.args) == 1:
+		return bulkOrNull(c.clientName, c.clientName != "")
+	}
+	return c.refuseSubcommand()
+}
+
+func (c *call) refuseSubcommand() reply {
+	return c.refuse(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%.128s'", c.args[0]))
+}
+
+func info(*call) reply {
+	return bulk("# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\nserver_name:tinykv\r\n\r\n" +
+		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
+}
+
+// memory is MEMORY USAGE. It returns the bytes of a key's pairs.
+func memory(c *call) reply {
+	if !strings.EqualFold(c.args[0], "usage") || len(c.args) != 2 {
+		return c.refuseSubcommand()
+	}
+	o := c.lookup(c.args[1])
+	if !o.exists() {
+		return null
+	}
+	size := len(o.metaKey) + len(o.encode())
+	if o.count > 0 {
+		for _, pair := range c.t.scan(withPrefix(elementPrefix+o.value), ascending, math.MaxInt) {
+			size += len(pair.Key) + len(pair.Value)
+		}
+	}
+	return integer(size)
+}
+
+// alreadySo returns a command whose subcommands have nothing to do here: there are no functions to flush, the data is always read
+// from the cluster, and no reply depends on encodings or on the sweeper.
+func alreadySo(subcommands ...string) handler {
+	return func(c *call) reply {
+		if !slices.Contains(subcommands, strings.ToLower(c.args[0])) {
+			return c.refuseSubcommand()
+		}
+		return ok
+	}
+}
+
+// fixedConfig describes this front in Redis's terms.
+var fixedConfig = map[string]string{
+	"appendonly": "yes", "appendfsync": "always", "save": "", "maxmemory": "0",
+	"databases": strconv.Itoa(databases), "proto-max-bulk-len": strconv.Itoa(maxValueBytes),
+}
+
+// encodingConfig has Redis's defaults for how it packs small collections. They can be set, and have no effect.
+var encodingConfig = map[string]string{
+	"hash-max-listpack-entries": "128", "hash-max-listpack-value": "64", "hash-max-ziplist-entries": "128", "hash-max-ziplist-value": "64",
+	"zset-max-listpack-entries": "128", "zset-max-listpack-value": "64", "zset-max-ziplist-entries": "128", "zset-max-ziplist-value": "64",
+	"list-max-listpack-size": "-2", "list-max-ziplist-size": "-2", "list-compress-depth": "0", "set-max-intset-entries": "512",
+}
+
+func config(c *call) reply {
+	switch sub := strings.ToLower(c.args[0]); {
+	case sub == "get" && len(c.args) > 1:
+		all := maps.Clone(fixedConfig)
+		maps.Copy(all, encodingConfig)
+		var found []string
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if value, changed := c.t.server.config.Load(name); changed {
+				all[name] = value.(string)
+			}
+			if slices.ContainsFunc(c.args[1:], func(pattern string) bool { return matches(strings.ToLower(pattern), name) }) {
+				found = append(found, name, all[name])
+			}
+		}
+		return bulks(found)
+	case sub == "set" && len(c.args) == 3:
+		name, value := strings.ToLower(c.args[1]), c.args[2]
+		if _, known := encodingConfig[name]; known {
+			c.t.server.config.Store(name, value)
+		} else if fixed, known := fixedConfig[name]; !known || value != fixed {
+			c.refuse(fmt.Sprintf("ERR CONFIG SET failed: '%.128s' can't be changed here", name))
+		}
+		return ok
+	}
+	return c.refuseSubcommand()
+}

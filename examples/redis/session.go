@@ -1,0 +1,198 @@
+// One connection: its commands in order, MULTI blocks, and watched keys.
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"strings"
+	"time"
+)
+
+// session is the state of a connection.
+type session struct {
+	server *server
+	options
+
+	inMulti    bool
+	queue      []request
+	queueBytes int
+	refused    bool // a command of the block was refused, so EXEC must fail
+
+	watched map[string]watch // by meta key
+}
+
+// options are what commands can change about their connection.
+type options struct {
+	db         byte
+	clientName string
+}
+
+// ServeConn implements front.Server.
+func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
+	out := bufio.NewWriter(conn)
+	defer out.Flush()
+	in := bufio.NewReaderSize(flushingReader{conn, out}, maxLineBytes)
+	session := &session{server: s}
+	for {
+		words, err := readCommand(in)
+		var answer reply
+		last := false
+		switch {
+		case errors.Is(err, errTooLarge):
+			answer = session.refuse(err.Error())
+		case errors.As(err, new(protocolError)):
+			answer, last = errorReply(err.Error()), true
+		case err != nil:
+			return
+		case len(words) == 0:
+		case isHTTP(words[0]):
+			return
+		case strings.EqualFold(words[0], "quit"):
+			answer, last = ok, true
+		default:
+			answer = session.handle(ctx, words)
+		}
+		if _, err := out.WriteString(string(answer)); err != nil || last {
+			return
+		}
+	}
+}
+
+// isHTTP reports whether a line is part of an HTTP request. A web page can send one to this port, with commands in its body.
+func isHTTP(word string) bool {
+	return strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")
+}
+
+// flushingReader sends the replies before it waits for more commands. So a pipeline is answered with few writes.
+type flushingReader struct {
+	in  io.Reader
+	out *bufio.Writer
+}
+
+func (r flushingReader) Read(b []byte) (int, error) {
+	if err := r.out.Flush(); err != nil {
+		return 0, err
+	}
+	return r.in.Read(b)
+}
+
+// handle answers one command.
+func (s *session) handle(ctx context.Context, words []string) reply {
+	req, err := parseRequest(words)
+	switch {
+	case err != nil && req.name == "exec":
+		s.reset()
+		return errorReply("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(err.Error(), "ERR "))
+	case err != nil:
+		return s.refuse(err.Error())
+	case req.name == "multi" && s.inMulti:
+		return errorReply("ERR MULTI calls can not be nested")
+	case req.name == "multi":
+		s.inMulti = true
+		return ok
+	case (req.name == "exec" || req.name == "discard") && !s.inMulti:
+		return errorReply("ERR " + strings.ToUpper(req.name) + " without MULTI")
+	case req.name == "exec":
+		return s.exec(ctx)
+	case req.name == "watch" && s.inMulti:
+		return errorReply("ERR WATCH inside MULTI is not allowed")
+	case req.name == "watch":
+		return s.watch(ctx, req.args)
+	case req.name == "discard", req.name == "unwatch" && !s.inMulti:
+		s.reset()
+		return ok
+	case s.inMulti:
+		return s.enqueue(req)
+	}
+	replies, err := s.execute(ctx, []request{req}, nil)
+	if err != nil {
+		return failure(err)
+	}
+	return replies[0]
+}
+
+// refuse returns the error for a command that can't be run or queued.
+func (s *session) refuse(text string) reply {
+	s.refused = s.inMulti
+	return errorReply(text)
+}
+
+func (s *session) enqueue(req request) reply {
+	for _, arg := range req.args {
+		s.queueBytes += len(arg) + argumentBytes
+	}
+	if s.queueBytes += argumentBytes; s.queueBytes > maxCommandBytes {
+		return s.refuse(fmt.Sprintf("ERR the commands of a MULTI block have more than %d bytes", maxCommandBytes))
+	}
+	s.queue = append(s.queue, req)
+	return status("QUEUED")
+}
+
+func (s *session) exec(ctx context.Context) reply {
+	defer s.reset()
+	if s.refused {
+		return errorReply("EXECABORT Transaction discarded because of previous errors.")
+	}
+	replies, err := s.execute(ctx, s.queue, s.watched)
+	switch {
+	case errors.Is(err, errWatchedKeyChanged):
+		return nullArray
+	case err != nil:
+		return failure(err)
+	}
+	return array(replies...)
+}
+
+func (s *session) reset() { *s = session{server: s.server, options: s.options} }
+
+// watch is the state of a key at the time of WATCH.
+type watch struct {
+	commitTS uint64 // of its meta pair
+	expiry   int64  // as in meta
+}
+
+// placeholderLifetime is how long a missing key can be watched. After that EXEC fails as if the key had changed.
+const placeholderLifetime = 24 * time.Hour
+
+var errWatchedKeyChanged = errors.New("a watched key has changed")
+
+// watch remembers the commit timestamps of keys. A missing key has none, so EXEC couldn't tell that it was created and deleted in
+// between. Therefore WATCH gives a missing key a placeholder, which such writes remove.
+func (s *session) watch(ctx context.Context, keys []string) reply {
+	found := map[string]watch{}
+	for again := true; again; {
+		err := s.server.transact(ctx, nil, func(t *transaction) {
+			c := t.newCall(&s.options)
+			for _, key := range keys {
+				o := c.lookup(key)
+				if !o.exists() && o.kind != kindPlaceholder {
+					o.meta, o.changed = meta{kind: kindPlaceholder, expiry: t.now + placeholderLifetime.Milliseconds()}, true
+				}
+				found[o.metaKey] = watch{t.commitTS(o.metaKey), o.expiry}
+			}
+			c.save()
+			again = t.wrote // the next round reads the commit timestamps of the placeholders
+		})
+		if err != nil {
+			return failure(err)
+		}
+	}
+	maps.Copy(found, s.watched) // the first WATCH of a key counts
+	s.watched = found
+	return ok
+}
+
+// checkWatched fails the transaction if a watched key has been written or has expired.
+func (t *transaction) checkWatched(watched map[string]watch) {
+	for key, w := range watched {
+		if t.commitTS(key) != w.commitTS || t.isPast(w.expiry) {
+			t.abort(errWatchedKeyChanged)
+		}
+	}
+}

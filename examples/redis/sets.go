@@ -1,0 +1,100 @@
+// Sets: hashes whose fields have no values.
+
+package main
+
+import "maps"
+
+func sadd(c *call) reply {
+	return integer(c.addMembers(c.collection(c.args[0], kindSet), c.args[1:]...))
+}
+
+// addMembers returns how many members were new.
+func (c *call) addMembers(o *object, members ...string) int64 {
+	before, known := o.count, c.getFields(o, members...)
+	for _, member := range members {
+		if _, found := known[member]; !found {
+			c.setField(o, known, member, "")
+		}
+	}
+	return o.count - before
+}
+
+func smisMember(c *call) reply {
+	known := c.getFields(c.collection(c.args[0], kindSet), c.args[1:]...)
+	var answers []reply
+	for _, member := range c.args[1:] {
+		_, found := known[member]
+		answers = append(answers, boolean(found))
+	}
+	return array(answers...)
+}
+
+// spop takes the members that follow a random hash.
+func spop(c *call) reply {
+	c.refuseIf(len(c.args) > 2, errSyntax)
+	count, counted := c.optionalCount()
+	o := c.collection(c.args[0], kindSet)
+	count = min(count, o.count)
+	tail := o.fields().from(hashOf(c.t.newID()))
+	pairs := c.t.scan(tail, ascending, count)
+	pairs = append(pairs, c.t.scan(span{string(o.fields()), tail.start}, ascending, count-int64(len(pairs)))...)
+	var members []string
+	for _, pair := range pairs {
+		members = append(members, o.fields().name(pair.Key))
+		c.removeField(o, o.fields().name(pair.Key))
+	}
+	switch {
+	case counted:
+		return bulks(members)
+	case len(members) == 0:
+		return null
+	}
+	return bulk(members[0])
+}
+
+func smove(c *call) reply {
+	from, member := c.collection(c.args[0], kindSet), c.args[2]
+	if !from.exists() {
+		return integer(0)
+	}
+	to := c.collection(c.args[1], kindSet)
+	found := len(c.getFields(from, member)) > 0
+	if found && from != to {
+		c.removeField(from, member)
+		c.addMembers(to, member)
+	}
+	return boolean(found)
+}
+
+// setOperation combines the members so far with those of the next set.
+type setOperation func(members, next map[string]string)
+
+func union(members, next map[string]string) { maps.Copy(members, next) }
+
+func intersection(members, next map[string]string) {
+	maps.DeleteFunc(members, func(member, _ string) bool { _, found := next[member]; return !found })
+}
+
+func difference(members, next map[string]string) {
+	maps.DeleteFunc(members, func(member, _ string) bool { _, found := next[member]; return found })
+}
+
+func (c *call) combineSets(keys []string, op setOperation) []string {
+	members := c.allFields(c.collection(keys[0], kindSet))
+	for _, key := range keys[1:] {
+		op(members, c.allFields(c.collection(key, kindSet)))
+	}
+	return sortedNames(members)
+}
+
+func combine(op setOperation) handler {
+	return func(c *call) reply { return bulks(c.combineSets(c.args, op)) }
+}
+
+func combineAndStore(op setOperation) handler {
+	return func(c *call) reply {
+		members := c.combineSets(c.args[1:], op)
+		c.replace(c.lookup(c.args[0]), meta{})
+		return integer(c.addMembers(c.collection(c.args[0], kindSet), members...))
+	}
+}

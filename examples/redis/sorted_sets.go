@@ -1,0 +1,299 @@
+// Sorted sets. Each member has two pairs: a field with its score, and an entry of an index that is ordered by score and member.
+// The index has no ranks, so finding a rank takes as long as the members before it.
+
+package main
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// encodeScore returns 8 bytes that are ordered as the scores are.
+func encodeScore(f float64) string {
+	bits := int64(math.Float64bits(math.Abs(f)))
+	if f < 0 {
+		bits = -bits
+	}
+	return encodeInt(bits)
+}
+
+func decodeScore(encoded string) float64 {
+	bits := decodeInt([]byte(encoded))
+	return math.Copysign(math.Float64frombits(uint64(max(bits, -bits))), float64(bits))
+}
+
+// member is a member with its encoded score.
+type member struct{ score, name string }
+
+func (o *object) indexKey(m member) string { return o.scorePrefix() + m.score + m.name }
+
+// members returns the first members of a span of the index.
+func (c *call) members(o *object, s span, d direction, limit int64) (members []member) {
+	for _, pair := range c.t.scan(s, d, min(limit, o.count)) {
+		entry := string(pair.Key[len(o.scorePrefix()):])
+		members = append(members, member{entry[:8], entry[8:]})
+	}
+	return members
+}
+
+func (c *call) removeMembers(o *object, members []member) {
+	for _, m := range members {
+		c.removeField(o, m.name)
+		c.remove(o, o.indexKey(m))
+	}
+}
+
+func membersReply(members []member, withScores bool) reply {
+	var items []string
+	for _, m := range members {
+		items = append(items, m.name)
+		if withScores {
+			items = append(items, formatScore(decodeScore(m.score)))
+		}
+	}
+	return bulks(items)
+}
+
+// zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members.
+func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []string) {
+	has, args := map[string]bool{"incr": c.name == "zincrby"}, c.args[1:]
+	for len(args) > 0 && slices.Contains([]string{"nx", "xx", "gt", "lt", "ch", "incr"}, strings.ToLower(args[0])) {
+		has[strings.ToLower(args[0])], args = true, args[1:]
+	}
+	c.refuseIf(len(args) == 0 || len(args)%2 != 0, errSyntax)
+	c.refuseIf(has["nx"] && has["xx"], "ERR XX and NX options at the same time are not compatible")
+	c.refuseIf(has["nx"] && (has["gt"] || has["lt"]) || has["gt"] && has["lt"],
+		"ERR GT, LT, and/or NX options at the same time are not compatible")
+	c.refuseIf(has["incr"] && len(args) > 2, "ERR INCR option supports a single increment-element pair")
+	for i := 1; i < len(args); i += 2 {
+		scores, names = append(scores, c.score(args[i-1])), append(names, args[i])
+	}
+	return has, scores, names
+}
+
+// zadd is ZADD and ZINCRBY.
+func zadd(c *call) reply {
+	has, scores, names := c.zaddArguments()
+	o := c.collection(c.args[0], kindSortedSet)
+	known := c.getFields(o, names...)
+	counted, lastScore := 0, null
+	for i, name := range names {
+		score := scores[i]
+		encoded, found := known[name]
+		if found && has["nx"] || !found && has["xx"] {
+			continue
+		}
+		if found {
+			old := decodeScore(encoded)
+			if has["incr"] {
+				score += old
+			}
+			c.refuseIf(math.IsNaN(score), "ERR resulting score is not a number (NaN)")
+			if has["gt"] && score <= old || has["lt"] && score >= old {
+				continue
+			}
+		}
+		lastScore = bulk(formatScore(score))
+		if encodeScore(score) == encoded {
+			continue
+		}
+		if found {
+			c.remove(o, o.indexKey(member{encoded, name}))
+		}
+		c.setField(o, known, name, encodeScore(score))
+		c.put(o, o.indexKey(member{encodeScore(score), name}), "")
+		if !found || has["ch"] {
+			counted++
+		}
+	}
+	if has["incr"] {
+		return lastScore
+	}
+	return integer(counted)
+}
+
+func zrem(c *call) reply {
+	o := c.collection(c.args[0], kindSortedSet)
+	found := c.getFields(o, c.args[1:]...)
+	for name, score := range found {
+		c.removeMembers(o, []member{{score, name}})
+	}
+	return integer(len(found))
+}
+
+// zscore is ZSCORE and ZMSCORE.
+func zscore(c *call) reply {
+	known := c.getFields(c.collection(c.args[0], kindSortedSet), c.args[1:]...)
+	var scores []reply
+	for _, name := range c.args[1:] {
+		if score, found := known[name]; found {
+			scores = append(scores, bulk(formatScore(decodeScore(score))))
+		} else {
+			scores = append(scores, null)
+		}
+	}
+	if c.name == "zscore" {
+		return scores[0]
+	}
+	return array(scores...)
+}
+
+func zrank(d direction) handler {
+	return func(c *call) reply {
+		o, name := c.collection(c.args[0], kindSortedSet), c.args[1]
+		score, found := c.getFields(o, name)[name]
+		if !found {
+			return null
+		}
+		before := int64(len(c.members(o, span{o.scorePrefix(), o.indexKey(member{score, name})}, ascending, o.count)))
+		if d == descending {
+			return integer(o.count - 1 - before)
+		}
+		return integer(before)
+	}
+}
+
+func zpop(d direction) handler {
+	return func(c *call) reply {
+		c.refuseIf(len(c.args) > 2, errSyntax)
+		count, _ := c.optionalCount()
+		o := c.collection(c.args[0], kindSortedSet)
+		members := c.members(o, withPrefix(o.scorePrefix()), d, count)
+		c.removeMembers(o, members)
+		return membersReply(members, true)
+	}
+}
+
+// rangeKind says what the two bounds of a range are.
+type rangeKind uint8
+
+const (
+	byRank rangeKind = iota
+	byScore
+	byLex
+)
+
+// selection is a range of a sorted set.
+type selection struct {
+	by            rangeKind
+	direction     direction
+	offset, limit int64 // a negative limit is none
+}
+
+// bound is a place in the index: before the entries that begin with prefix, or after them.
+type bound struct {
+	prefix string
+	after  bool
+}
+
+func (b bound) key(base string) string {
+	if b.after {
+		return withPrefix(base + b.prefix).end
+	}
+	return base + b.prefix
+}
+
+// scoreBound parses "1.5" or the exclusive "(1.5". Redis is less strict here than for scores.
+func (c *call) scoreBound(text string, upper bool) bound {
+	text, exclusive := strings.CutPrefix(text, "(")
+	text, _, valid := goFloat(strings.TrimLeft(cmp.Or(text, "0"), " \t\r\n\v\f"))
+	c.refuseIf(!valid, "ERR min or max is not a float")
+	score, _ := strconv.ParseFloat(text, 64)
+	return bound{encodeScore(score), exclusive != upper}
+}
+
+// lexBound parses "[a", the exclusive "(a", or "-" and "+" for the two ends.
+func (c *call) lexBound(text string, upper bool) bound {
+	switch {
+	case text == "-" || text == "+":
+		return bound{after: text == "+"}
+	case text == "" || text[0] != '(' && text[0] != '[':
+		c.refuse("ERR min or max not valid string range item")
+		return bound{}
+	case (text[0] == '(') != upper:
+		return bound{prefix: text[1:] + "\x00"}
+	}
+	return bound{prefix: text[1:]}
+}
+
+// selectMembers returns the sorted set that the first argument names, and its members between the next two.
+func (c *call) selectMembers(s selection) (*object, []member) {
+	from, to := c.args[1], c.args[2]
+	if s.direction == descending && s.by != byRank {
+		from, to = to, from
+	}
+	var start, stop int64
+	low, high := bound{}, bound{after: true}
+	switch s.by {
+	case byRank:
+		start, stop = c.int(from), c.int(to)
+	case byScore:
+		low, high = c.scoreBound(from, false), c.scoreBound(to, true)
+	case byLex:
+		low, high = c.lexBound(from, false), c.lexBound(to, true)
+	}
+	o := c.collection(c.args[0], kindSortedSet)
+	base := o.scorePrefix()
+	switch s.by {
+	case byRank:
+		s.offset, s.limit = indexRange(start, stop, o.count)
+	case byLex: // such a range assumes that all members have the same score
+		if first := c.members(o, withPrefix(base), ascending, 1); len(first) > 0 {
+			base += first[0].score
+		}
+	}
+	if s.limit < 0 || s.limit > o.count {
+		s.limit = o.count
+	}
+	if s.offset < 0 || s.offset >= o.count {
+		return o, nil
+	}
+	members := c.members(o, span{low.key(base), high.key(base)}, s.direction, s.offset+s.limit)
+	return o, members[min(int(s.offset), len(members)):]
+}
+
+// zrange returns ZRANGE or one of its older forms. Only ZRANGE takes its kind and direction from options.
+func zrange(by rangeKind, d direction) handler {
+	return func(c *call) reply {
+		s, withScores, modern := selection{by, d, 0, -1}, false, c.name == "zrange"
+		for i := 3; i < len(c.args); i++ {
+			switch option := strings.ToLower(c.args[i]); {
+			case option == "withscores":
+				withScores = true
+			case option == "limit" && i+2 < len(c.args):
+				s.offset, s.limit = c.int(c.args[i+1]), c.int(c.args[i+2])
+				i += 2
+			case option == "rev" && modern && s.direction == ascending:
+				s.direction = descending
+			case option == "byscore" && modern && s.by == byRank:
+				s.by = byScore
+			case option == "bylex" && modern && s.by == byRank:
+				s.by = byLex
+			default:
+				c.refuse(errSyntax)
+			}
+		}
+		c.refuseIf(s.limit != -1 && s.by == byRank, errSyntax+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
+		c.refuseIf(withScores && s.by == byLex, errSyntax+", WITHSCORES not supported in combination with BYLEX")
+		_, members := c.selectMembers(s)
+		return membersReply(members, withScores)
+	}
+}
+
+func zcount(by rangeKind) handler {
+	return func(c *call) reply {
+		_, members := c.selectMembers(selection{by: by, limit: -1})
+		return integer(len(members))
+	}
+}
+
+func zremRange(by rangeKind) handler {
+	return func(c *call) reply {
+		o, members := c.selectMembers(selection{by: by, limit: -1})
+		c.removeMembers(o, members)
+		return integer(len(members))
+	}
+}

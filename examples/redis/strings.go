@@ -1,0 +1,223 @@
+// Strings. A string is stored in its meta pair.
+
+package main
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+func get(c *call) reply {
+	o := c.lookupString(c.args[0])
+	return bulkOrNull(o.value, o.exists())
+}
+
+func mget(c *call) reply {
+	values := make([]reply, len(c.args))
+	for i, key := range c.args {
+		o := c.lookup(key)
+		values[i] = bulkOrNull(o.value, o.kind == kindString)
+	}
+	return array(values...)
+}
+
+func strlen(c *call) reply { return integer(len(c.lookupString(c.args[0]).value)) }
+
+func getRange(c *call) reply {
+	start, stop := c.int(c.args[1]), c.int(c.args[2])
+	value := c.lookupString(c.args[0]).value
+	if stop < 0 && start <= stop || start >= 0 { // unlike in a list, a stop before the first byte means that byte
+		stop = max(stop, -int64(len(value)))
+	}
+	first, count := indexRange(start, stop, int64(len(value)))
+	return bulk(value[first : first+count])
+}
+
+// setString replaces a key of any kind.
+func (c *call) setString(o *object, value string, expiry int64) {
+	c.replace(o, meta{kind: kindString, value: value, expiry: expiry})
+}
+
+// updateString changes a string and keeps its expiry.
+func (c *call) updateString(o *object, value string) {
+	if o.exists() {
+		c.setString(o, value, o.expiry)
+	} else {
+		c.setString(o, value, 0)
+	}
+}
+
+// setOptions are the options of SET and GETEX.
+type setOptions struct {
+	condition string // nx or xx
+	get       bool
+	expiry    string // one of expiryOptions, keepttl or persist
+	time      string // the argument of one of expiryOptions
+}
+
+var expiryOptions = map[string]timeFormat{"ex": inSeconds, "px": inMillis, "exat": atSeconds, "pxat": atMillis}
+
+// setOptions parses options. Beside expiryOptions only the allowed ones are valid. An option may be repeated.
+func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
+	choose := func(choice *string, option string) {
+		c.refuseIf(*choice != "" && *choice != option, errSyntax)
+		*choice = option
+	}
+	for i := 0; i < len(args); i++ {
+		option := strings.ToLower(args[i])
+		switch _, timed := expiryOptions[option]; {
+		case timed && i+1 < len(args):
+			choose(&opts.expiry, option)
+			i++
+			opts.time = args[i]
+		case !slices.Contains(allowed, option):
+			c.refuse(errSyntax)
+		case option == "get":
+			opts.get = true
+		case option == "nx" || option == "xx":
+			choose(&opts.condition, option)
+		default:
+			choose(&opts.expiry, option)
+		}
+	}
+	return opts
+}
+
+// expiryOf returns the time that the options give, or 0.
+func (c *call) expiryOf(opts setOptions) int64 {
+	if f, timed := expiryOptions[opts.expiry]; timed {
+		return c.time(opts.time, f, 1)
+	}
+	return 0
+}
+
+func set(c *call) reply {
+	opts := c.setOptions(c.args[2:], "nx", "xx", "get", "keepttl")
+	expiry, o := c.expiryOf(opts), c.lookup(c.args[0])
+	skipped := opts.condition == "nx" && o.exists() || opts.condition == "xx" && !o.exists()
+	answer := ok
+	if opts.get {
+		answer = get(c)
+	} else if skipped {
+		answer = null
+	}
+	switch {
+	case skipped:
+	case opts.expiry == "keepttl":
+		c.updateString(o, c.args[1])
+	default:
+		c.setString(o, c.args[1], expiry)
+	}
+	return answer
+}
+
+func setEx(f timeFormat) handler {
+	return func(c *call) reply {
+		c.setString(c.lookup(c.args[0]), c.args[2], c.time(c.args[1], f, 1))
+		return ok
+	}
+}
+
+func mset(c *call) reply {
+	c.refuseIf(len(c.args)%2 != 0, errArity(c.name))
+	for i := 1; i < len(c.args); i += 2 {
+		c.setString(c.lookup(c.args[i-1]), c.args[i], 0)
+	}
+	return ok
+}
+
+// msetNX is MSETNX and SETNX.
+func msetNX(c *call) reply {
+	c.refuseIf(len(c.args)%2 != 0, errArity(c.name))
+	for pair := range slices.Chunk(c.args, 2) {
+		if c.lookup(pair[0]).exists() {
+			return integer(0)
+		}
+	}
+	mset(c)
+	return integer(1)
+}
+
+func getSet(c *call) reply {
+	old := get(c)
+	c.setString(c.lookup(c.args[0]), c.args[1], 0)
+	return old
+}
+
+func getDel(c *call) reply {
+	old := get(c)
+	c.replace(c.lookup(c.args[0]), meta{})
+	return old
+}
+
+func getEx(c *call) reply {
+	opts := c.setOptions(c.args[1:], "persist")
+	value, o := get(c), c.lookup(c.args[0])
+	switch {
+	case !o.exists():
+	case opts.expiry == "persist":
+		persist(c)
+	case opts.expiry != "":
+		c.setExpiry(o, c.expiryOf(opts))
+	}
+	return value
+}
+
+func appendString(c *call) reply {
+	o := c.lookupString(c.args[0])
+	return overwrite(c, o, int64(len(o.value)), c.args[1])
+}
+
+func setRange(c *call) reply {
+	offset := c.int(c.args[1])
+	if offset < 0 {
+		return c.refuse("ERR offset is out of range")
+	}
+	o := c.lookupString(c.args[0])
+	if c.args[2] == "" {
+		return integer(len(o.value))
+	}
+	return overwrite(c, o, offset, c.args[2])
+}
+
+// overwrite writes a part of a string, and fills a gap before it with zeros.
+func overwrite(c *call, o *object, offset int64, part string) reply {
+	if offset > int64(maxValueBytes-len(part)) {
+		return c.refuse("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+	}
+	value := make([]byte, max(len(o.value), int(offset)+len(part)))
+	copy(value, o.value)
+	copy(value[offset:], part)
+	c.updateString(o, string(value))
+	return integer(len(value))
+}
+
+// numberText returns the text of a string that is used as a number.
+func numberText(o *object) string {
+	if !o.exists() {
+		return "0"
+	}
+	return o.value
+}
+
+func incrBy(c *call, delta int64) reply {
+	o := c.lookupString(c.args[0])
+	sum := c.add(c.int(numberText(o)), delta)
+	c.updateString(o, strconv.FormatInt(sum, 10))
+	return integer(sum)
+}
+
+func decrBy(c *call) reply {
+	delta := c.int(c.args[1])
+	c.refuseIf(delta == math.MinInt64, "ERR decrement would overflow")
+	return incrBy(c, -delta)
+}
+
+func incrByFloat(c *call) reply {
+	o := c.lookupString(c.args[0])
+	sum := c.addFloats(c.longDouble(numberText(o), errNotFloat), c.longDouble(c.args[1], errNotFloat))
+	c.updateString(o, sum)
+	return bulk(sum)
+}

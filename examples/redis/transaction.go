@@ -1,0 +1,214 @@
+// How commands become a transaction. Both lessons of this program are here: latches for hot keys, and locks against write skew.
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"sync"
+
+	"tinykv/kv/client"
+)
+
+const (
+	latchCount = 4096
+	// maxKeyBytes is the cluster's limit for a key.
+	maxKeyBytes = 8 << 10
+	// logicalBits is how many low bits of a timestamp are a counter. The others are Unix time in milliseconds.
+	logicalBits = 18
+)
+
+var errKeyTooLarge = errors.New("a key, field or member is too long: the limit is about 8 KiB")
+
+// server is one front.
+type server struct {
+	client  *client.Client
+	latches [latchCount]chan struct{} // by the hash of a key; full while it is held
+	config  sync.Map                  // what CONFIG SET has changed
+}
+
+func newServer(c *client.Client) *server {
+	s := &server{client: c}
+	for i := range s.latches {
+		s.latches[i] = make(chan struct{}, 1)
+	}
+	return s
+}
+
+// execute runs commands atomically and returns their replies. Errors: those of transact, errWatchedKeyChanged.
+func (s *session) execute(ctx context.Context, requests []request, watched map[string]watch) (replies []reply, err error) {
+	var latched []string
+	local := len(watched) == 0
+	for _, req := range requests {
+		local = local && req.access == noData
+		if req.access == writes {
+			latched = append(latched, req.keyArgs()...)
+		}
+	}
+	var changed options
+	attempt := func(t *transaction) {
+		replies, changed = nil, s.options
+		t.checkWatched(watched)
+		for _, req := range requests {
+			replies = append(replies, t.newCall(&changed).run(req))
+		}
+	}
+	if local {
+		attempt(&transaction{server: s.server})
+	} else if err := s.server.transact(ctx, latched, attempt); err != nil {
+		return nil, err
+	}
+	s.options = changed
+	return replies, nil
+}
+
+// transact runs f in a transaction, and again after a conflict. It holds the latches of the keys meanwhile.
+//
+// Of n transactions that write one key at the same time, n-1 conflict and begin again. With the latch they take turns, and each
+// needs one attempt. The latch only saves work: transactions of other fronts don't see it, and conflict as usual.
+func (s *server) transact(ctx context.Context, keys []string, f func(*transaction)) error {
+	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
+	defer cancel()
+	latches := make([]uint32, len(keys))
+	for i, key := range keys {
+		latches[i] = crc32.ChecksumIEEE([]byte(key)) % latchCount
+	}
+	slices.Sort(latches) // one order for all, so there is no deadlock
+	for _, i := range slices.Compact(latches) {
+		select {
+		case s.latches[i] <- struct{}{}:
+			defer func() { <-s.latches[i] }()
+		case <-ctx.Done():
+			return fmt.Errorf("wait for other commands on the key: %w", ctx.Err())
+		}
+	}
+	return s.client.Run(ctx, func(txn *client.Txn) error {
+		t := &transaction{server: s, ctx: ctx, txn: txn, now: int64(txn.StartTS() >> logicalBits), metas: map[string][]byte{}}
+		f(t)
+		if t.err != nil || !t.wrote {
+			return t.err
+		}
+		// Snapshot isolation detects conflicts only between writes. Without these locks, "EXISTS x; SET y 1" and its mirror
+		// image could both see 0.
+		return txn.LockAtCommit(t.read...)
+	})
+}
+
+// failure returns the reply for an error of transact.
+func failure(err error) reply {
+	if errors.Is(err, client.ErrUndetermined) {
+		return errorReply("UNDETERMINED the command may or may not have taken effect; read before you repeat it: " + err.Error())
+	}
+	return errorReply("ERR nothing was written: " + err.Error())
+}
+
+// transaction is one attempt. After its first error all reads find nothing and all writes do nothing, so commands need not check
+// each of them.
+type transaction struct {
+	server *server
+	ctx    context.Context
+	txn    *client.Txn
+	now    int64 // Unix time in milliseconds
+
+	metas map[string][]byte // the meta pairs that it has read or written; nil: there is none
+	read  [][]byte          // keys to lock if it writes
+	wrote bool
+	ids   uint32 // how many it has allocated
+	err   error
+}
+
+func (t *transaction) abort(err error) { t.err = cmp.Or(t.err, err) }
+
+// usable reports whether the transaction can go on with these keys.
+func (t *transaction) usable(keys ...string) bool {
+	if slices.ContainsFunc(keys, func(key string) bool { return len(key) > maxKeyBytes }) {
+		t.abort(errKeyTooLarge)
+	}
+	return t.err == nil
+}
+
+// get returns the values of keys in their order. A missing key gives nil.
+func (t *transaction) get(keys ...string) [][]byte {
+	if t.usable(keys...) {
+		raw := make([][]byte, len(keys))
+		for i, key := range keys {
+			raw[i] = []byte(key)
+		}
+		values, err := t.txn.BatchGet(t.ctx, raw)
+		if t.abort(err); err == nil {
+			return values
+		}
+	}
+	return make([][]byte, len(keys))
+}
+
+// readMetas reads those meta pairs into t.metas that aren't there yet.
+func (t *transaction) readMetas(keys ...string) {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { _, known := t.metas[key]; return known })
+	for i, value := range t.get(keys...) {
+		t.metas[keys[i]] = value
+		t.read = append(t.read, []byte(keys[i]))
+	}
+}
+
+// commitTS returns when a meta pair was written, or 0 if there is none.
+func (t *transaction) commitTS(key string) uint64 {
+	if !t.usable(key) {
+		return 0
+	}
+	_, ts, err := t.txn.GetCommitted(t.ctx, []byte(key))
+	t.abort(err)
+	t.read = append(t.read, []byte(key))
+	return ts
+}
+
+// span is the keys from start, inclusive, to end, exclusive.
+type span struct{ start, end string }
+
+// withPrefix returns the span of all keys that begin with prefix.
+func withPrefix(prefix string) span {
+	end := []byte(prefix)
+	for end[len(end)-1] == 0xff {
+		end = end[:len(end)-1]
+	}
+	end[len(end)-1]++
+	return span{prefix, string(end)}
+}
+
+// direction is the order of a scan.
+type direction bool
+
+const (
+	ascending  direction = false
+	descending direction = true
+)
+
+// scan returns the first pairs of a span.
+func (t *transaction) scan(s span, d direction, limit int64) []client.Pair {
+	if s.start >= s.end || !t.usable(s.start, s.end) {
+		return nil
+	}
+	opts := client.ScanOptions{Start: []byte(s.start), End: []byte(s.end)}
+	if d == descending {
+		opts = client.ScanOptions{Start: opts.End, End: opts.Start, Reverse: true}
+	}
+	pairs, err := t.txn.Scan(t.ctx, opts, int(limit))
+	t.abort(err)
+	return pairs
+}
+
+func (t *transaction) set(key, value string) {
+	if t.wrote = true; t.usable(key) {
+		t.abort(t.txn.Set([]byte(key), []byte(value)))
+	}
+}
+
+func (t *transaction) delete(key string) {
+	if t.wrote = true; t.usable(key) {
+		t.abort(t.txn.Delete([]byte(key)))
+	}
+}
