@@ -129,6 +129,10 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 		result, _ := h.heartbeat(step.text)
 		got := fmt.Sprintf("%+v", result)
 		h.Check(got == step.want, step.want, "%s", got)
+		for _, id := range result.Removed {
+			_, known := h.RegionByID(id)
+			h.Check(!known, fmt.Sprintf("region %d is gone", id), "RegionByID finds it")
+		}
 	}
 }
 

@@ -11,22 +11,20 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
 
 // second is a timestamp. Locks live for one second.
 const second = 1000 << 18
 
-var (
-	keys   = []string{"a", "b", "ab"}
-	starts = []uint64{10, 20, 30, 40}
-	// Commits and reads happen at, just before and just after the start of a transaction.
-	times = []uint64{15, 20, 25, 21, 30, 35, 19, 31, 40, 45, 10, 11}
-)
+var keys = []string{"a", "b", "ab"}
 
 // Run runs one generated case on an empty store.
 func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
+	// A case with one key reaches long histories, and one with many async commits their corners (swarm testing, Groce et al. 2012).
+	s.names, s.asyncOneIn = keys[:explain.Pick(c, 1, 1, 2, 3)], explain.Pick(c, 8, 2, 1)
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
@@ -41,25 +39,35 @@ func Run(c *explain.Case, rules Rules) {
 
 // keys draws different keys.
 func (s *store) keys() []string {
-	left, drawn := slices.Clone(keys), []string(nil)
-	for range explain.Pick(s.c, 1, 1, 2, 2, 3) {
+	left, drawn := slices.Clone(s.names), []string(nil)
+	for range min(len(left), explain.Pick(s.c, 1, 2, 2, 3)) {
 		i := s.c.IntN(len(left))
 		drawn, left = append(drawn, left[i]), slices.Delete(left, i, i+1)
 	}
 	return drawn
 }
 
-// start draws a transaction, often one that has left a trace on the key.
+// start draws a transaction, often one that has left a trace on the key, or that is younger than all of these.
 func (s *store) start(key string) uint64 {
-	start, k := explain.Pick(s.c, starts...), s.now[key]
-	switch kind := s.c.IntN(4); {
-	case kind >= 2 && k.Lock != nil:
+	start, k := explain.Pick[uint64](s.c, 10, 20, 30, 40), s.now[key]
+	switch kind := s.c.IntN(5); {
+	case kind >= 3 && k.Lock != nil:
 		return k.Lock.StartTS
+	case kind >= 2:
+		return s.latest(key)/10*10 + 10
 	case kind == 1 && len(k.Records) > 0:
 		r := explain.Pick(s.c, k.Records...)
 		return explain.Pick(s.c, r.StartTS, r.StartTS, r.CommitTS)
 	}
 	return start
+}
+
+// latest returns the highest timestamp on a key.
+func (s *store) latest(key string) (ts uint64) {
+	if k := s.now[key]; k.Lock != nil {
+		ts = k.Lock.StartTS
+	}
+	return max(ts, s.now[key].newest(func(mvcc.Version) bool { return true }).CommitTS)
 }
 
 // after draws a commit timestamp, which is seldom at or below start. Often the key has a record there.
@@ -116,14 +124,16 @@ func inputs(keys []string) (list [][]byte) {
 }
 
 func (s *store) read(command string, keys ...string) (txn.Read, *line) {
-	read := txn.Read{TS: explain.Pick(s.c, append(slices.Clip(times), 50, 50, txn.Latest, txn.Latest, txn.MaxTimestamp)...)}
+	near := s.start(explain.Pick(s.c, s.names...))
+	read := txn.Read{TS: explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10, 999, 999, txn.Latest, txn.Latest, txn.MaxTimestamp)}
 	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
-	for _, i := range []int{2, 0, 3, 1} { // the lists are not sorted
-		switch s.c.IntN(8) {
-		case 6:
-			read.Resolved = append(read.Resolved, l.ts("resolved", starts[i]))
-		case 7:
-			read.Committed = append(read.Committed, l.ts("committed", starts[i]))
+	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
+		switch start := s.start(explain.Pick(s.c, s.names...)); {
+		case slices.Contains(read.Resolved, start) || slices.Contains(read.Committed, start):
+		case s.c.OneIn(2):
+			read.Committed = append(read.Committed, l.ts("committed", start))
+		default:
+			read.Resolved = append(read.Resolved, l.ts("resolved", start))
 		}
 	}
 	read.IgnoreLocks = l.flag("ignore-locks", 10)
@@ -137,7 +147,7 @@ type answer struct {
 }
 
 func (s *store) get() {
-	key := explain.Pick(s.c, keys...)
+	key := explain.Pick(s.c, s.names...)
 	read, l := s.read("get", key)
 	input := explain.Input(key)
 	s.run(s.rules.Get, l.text, []any{input, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
@@ -199,7 +209,7 @@ func (s *store) prewrite() {
 		}
 	}
 	req.MinCommitTS = l.ts("min-commit", 0, 0, req.StartTS+1, req.StartTS+10)
-	req.AsyncCommit, req.OnePC = l.flag("async", 3), l.flag("one-pc", 8)
+	req.AsyncCommit, req.OnePC = l.flag("async", s.asyncOneIn), l.flag("one-pc", 8)
 	if req.AsyncCommit {
 		req.Secondaries = inputs(names[1:])
 	}
@@ -235,7 +245,7 @@ func (s *store) invalid() {
 }
 
 func (s *store) lock() {
-	key := explain.Pick(s.c, keys...)
+	key := explain.Pick(s.c, s.names...)
 	req := txn.LockRequest{Keys: []txn.LockKey{{Key: []byte(key)}}, Primary: []byte(key), StartTS: s.start(key), TTL: 1000}
 	if s.now[key].committedAt(req.StartTS) > 0 {
 		return // the transaction could commit the key a second time, and no contract says which commit counts
@@ -307,11 +317,11 @@ func (s *store) resolve() {
 }
 
 func (s *store) status() {
-	key := explain.Pick(s.c, keys...)
+	key := explain.Pick(s.c, s.names...)
 	req := txn.StatusRequest{Primary: explain.Input(key), StartTS: s.start(key)}
 	l := s.line("status %d %s", req.StartTS, key)
-	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 45, 2*second, txn.Latest)
-	req.CurrentTS = l.ts("now", 0, 46, 46, second, 2*second, 2*second)
+	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 998, 2*second, txn.Latest)
+	req.CurrentTS = l.ts("now", 0, 999, 999, second, 2*second, 2*second)
 	req.RollbackIfNotExist, req.ForceSyncCommit = l.flag("rollback", 2), l.flag("force-sync", 4)
 	req.ResolvingPessimisticLock, req.VerifyIsPrimary = l.flag("pessimistic", 3), l.flag("verify", 3)
 	s.run(s.rules.Status, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.CheckStatus(snap, req) },

@@ -51,6 +51,9 @@ type store struct {
 	engine engine.Engine
 	snap   engine.Snapshot
 	now    state
+
+	names      []string // the keys of this case
+	asyncOneIn int
 }
 
 // outcome is what a command has done.
@@ -104,8 +107,8 @@ func (s *store) load() {
 // run runs a command and writes its batch. If the command has a rule, it passes the outcome to check. input has the arguments.
 func (s *store) run(rule explain.Rule, line string, input any, command func(engine.Snapshot) (any, *engine.Batch, error), check func(outcome)) {
 	disk := &spy.Snapshot{Snapshot: s.snap, Once: true}
-	if rule.ID != "" && s.c.OneIn(10) {
-		disk.FailAt = 1 + s.c.IntN(8)
+	if rule.ID != "" && s.c.OneIn(8) {
+		disk.FailAt = 1 + s.c.IntN(explain.Pick(s.c, 2, 8))
 		line += fmt.Sprintf("    (read %d of the disk fails)", disk.FailAt)
 	}
 	s.Logf("%s", line)
