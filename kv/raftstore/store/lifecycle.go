@@ -170,15 +170,18 @@ func (s *Store) currentRegion(current *region.Region) {
 }
 
 // unknownRegion destroys a peer in the next turn if its region was merged into another one (ReplacedBy). The peer stays while
-// another peer of this store may still need its data, to apply that merge. A holder without data doesn't count: it has no log to apply,
-// and may itself wait for these keys.
+// another peer of this store may still need its data, to apply that merge. That includes a peer without data, whose first snapshot may be
+// older than the merge. It doesn't include a peer that has a newer snapshot on offer, and waits for these very keys (blockedBy).
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
 		return
 	}
 	p.unknown = true
-	needed := func(holder region.Region) bool { return s.slot(holder.ID).state == normal || s.lacksSplit(p, &holder) }
+	needed := func(holder region.Region) bool {
+		other := s.peer(holder.ID)
+		return other != nil && other.blockedBy != p.RegionID() || s.lacksSplit(p, &holder)
+	}
 	if p.ReplacedBy(e.Holders) && !s.targetMayCommit(p.Merging()) && !slices.ContainsFunc(e.Holders, needed) {
 		s.removeStale(p)
 	}
@@ -195,10 +198,12 @@ func (s *Store) targetMayCommit(m *replica.Merging) bool {
 
 // lacksSplit reports whether holder, a region that has keys of p, may have been split off from the target after the merge, while
 // the target's peer here has applied neither the merge nor the split. It assumes so if holder has a member on this store, and a
-// local peer with data other than p, whose region still exists, may lag.
+// local peer other than p, whose region still exists, may lag.
 func (s *Store) lacksSplit(p *peer, holder *region.Region) bool {
 	_, member := holder.PeerOn(s.cfg.StoreID)
-	return member && slices.ContainsFunc(s.peers, func(o *peer) bool { return o != p && o.Initialized() && !o.unknown && o.MayLag() })
+	return member && slices.ContainsFunc(s.peers, func(o *peer) bool {
+		return o != p && !o.unknown && o.blockedBy != p.RegionID() && o.MayLag()
+	})
 }
 
 // removeStale makes the next turn destroy a peer that another store or the scheduler has proved to be removed.

@@ -238,10 +238,13 @@ func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c.Isolate(s)
 	c.Tick(110)
 	newer := region.Epoch{ConfVer: 2, Version: 9}
-	s.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{
-		{ID: 3, Epoch: newer, Range: region.Range{End: []byte("g")}},
-		{ID: 2, Epoch: newer, Range: region.Range{Start: []byte("g")}, Peers: []region.Peer{storetest.Peer(2, 4)}},
-	}})
+	right := region.Region{ID: 2, Epoch: newer, Range: region.Range{Start: []byte("g")}, Peers: []region.Peer{storetest.Peer(2, 4)}}
+	unknown := store.UnknownRegion{RegionID: 1, Holders: []region.Region{{ID: 3, Epoch: newer, Range: region.Range{End: []byte("g")}}, right}}
+	s.Deliver(unknown)
+	c.Run()
+	assert.False(t, s.View(1).Removed, "region 2 may get a snapshot from before it has taken over region 1")
+
+	s.Deliver(store.SnapshotReceived{File: "right", Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 2, Region: right}}, unknown)
 	c.Run()
 	assert.True(t, s.View(1).Removed)
 }

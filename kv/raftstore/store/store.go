@@ -114,10 +114,11 @@ type Store struct {
 // peer is a replica with the loop's own state about it.
 type peer struct {
 	*replica.Replica
-	queued      bool // in Store.queue
-	syncWanted  bool // in dataSync.waiting or dataSync.covered
-	applyWanted bool // in asyncApply.waiting
-	unknown     bool // the scheduler doesn't know its region
+	queued      bool   // in Store.queue
+	syncWanted  bool   // in dataSync.waiting or dataSync.covered
+	applyWanted bool   // in asyncApply.waiting
+	unknown     bool   // the scheduler doesn't know its region
+	blockedBy   uint64 // the older region whose keys made the store refuse its last snapshot; 0: none
 
 	awake       bool   // in Store.awake
 	position    int    // its index in Store.awake
