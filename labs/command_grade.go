@@ -41,7 +41,8 @@ A hidden pack is a directory with tests that learners do not see, and a pack.tom
   stage = "1a"
   package = "."
 
-The learner's code runs as your user. Grade untrusted code in a container without network; see go doc ./labs/internal/grade.`,
+A grade shows that code works, not who wrote it: every workspace contains the reference. doc/grading.md says what the grader
+prevents, and when you need a container.`,
 		Example: "  labs grade ../alice --json alice.json\n" +
 			"  labs grade ../alice --stages 1 --hidden ../midterm --gradescope results.json",
 		Args: cobra.ExactArgs(1),
@@ -103,17 +104,21 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, err
 	}
 	progress := report.NewProgress(w, stages, nil, report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose})
-	changes, err := overlays(job, root, stages, hidden)
+	reference, learner, err := stageFiles(job, root)
 	if err != nil {
 		return nil, err
+	}
+	notices = append(notices, grade.Copied(learner, reference, job.stages)...)
+	changes := map[string]overlay.Files{} // the reference's files that complete the learner's code, and the hidden tests
+	for _, s := range stages {
+		changes[s.ID] = hidden[s.ID].Over(starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID)))
 	}
 	fallback, err := ownCode(root, changes)
 	if err != nil {
 		return nil, err
 	}
 	r, err = grade.Run(ctx, grade.Options{
-		Root: root, Stages: stages, Jobs: job.flags.jobs, CleanEnv: true, Observe: progress.Observe,
-		// The overlay is removed before the learner's code runs, which therefore can't read the hidden tests.
+		Root: root, Stages: stages, Jobs: job.flags.jobs, Untrusted: true, Observe: progress.Observe,
 		Overlay:  func(stage string) overlay.Files { return changes[stage] },
 		Fallback: fallback,
 		Hidden:   func(stage string) bool { return hidden[stage] != nil },
@@ -133,31 +138,17 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	return r, firstError(report.Summary(w, r), job.flags.writeReports(r))
 }
 
-// overlays returns for each stage the files of the reference that complete the learner's code, and the hidden tests.
-func overlays(job gradeJob, root string, stages []course.Stage, hidden map[string]overlay.Files) (
-	map[string]overlay.Files, error,
-) {
+// stageFiles reads the files of all stages from the course and from the tree at root.
+func stageFiles(job gradeJob, root string) (reference, learner overlay.Files, err error) {
 	var files []string
 	for _, s := range job.table {
 		files = append(files, s.Files()...)
 	}
-	reference, err := overlay.ReadFiles(job.course, files)
-	if err != nil {
-		return nil, err
+	if reference, err = overlay.ReadFiles(job.course, files); err != nil {
+		return nil, nil, err
 	}
-	learner, err := overlay.ReadFiles(root, files)
-	if err != nil {
-		return nil, err
-	}
-	all := map[string]overlay.Files{}
-	for _, s := range stages {
-		about := s.ID
-		if hidden[s.ID] != nil {
-			about = grade.AboutStage(s.ID)
-		}
-		all[s.ID] = hidden[s.ID].Over(starter.Complete(learner, reference, job.table, about))
-	}
-	return all, nil
+	learner, err = overlay.ReadFiles(root, files)
+	return reference, learner, err
 }
 
 // addPacks returns the stages of the course and of the hidden packs, and the packs' files by stage.

@@ -1,13 +1,11 @@
-// Building the tests of a stage: one test binary with a TestMain that proves that the tests ran to the end.
+// Building the tests of a stage: one test binary, with the guard.
 
 package grade
 
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -34,17 +32,14 @@ const (
 	buildTimeout       = 15 * time.Minute // a cold cache on a slow machine takes several minutes
 	buildMessageBytes  = 8 << 10          // of the compiler's messages
 	buildWaitDelay     = 10 * time.Second // for output after the go command has ended
-	guardFile          = "zz_labs_guard_test.go"
-	nonceBytes         = 16
-	ldflags            = "-ldflags=-w" // without debug information linking takes half the time, and stack traces do not need it
+	ldflags            = "-ldflags=-w"    // without debug information linking takes half the time, and stack traces do not need it
 	missingGoExplained = "run the go command: %w: put the go command into PATH (https://go.dev/doc/install)"
 )
 
 // binary is the compiled tests of a stage.
 type binary struct {
 	path  string
-	dir   string // the working directory of the tests: their source directory, as with go test
-	nonce string // printed by guardSource; random, so that the code under test can't know it in advance
+	dir   string // the working directory of the tests: their source directory, as with go test; "" if there is none
 	sum   [sha256.Size]byte
 	tests map[string]bool // the test functions in the sources
 	place place
@@ -68,16 +63,16 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
+	if message := forbiddenCode(opts.Root, slices.Concat(course.Stages(), opts.Stages)); message != "" {
+		return nil, message, nil
+	}
 	if s.NeedsC || opts.Race {
 		if problem := missingC(ctx, opts); problem != "" {
 			return nil, "", fmt.Errorf("the tests of stage %s need %s", s.ID, problem)
 		}
 	}
-	nonce, err := newNonce()
-	if err != nil {
-		return nil, "", err
-	}
-	mounted, err := mount(opts, sources, s.TestDir, repeats.Over(s.changes), nonce, out)
+	guard := guardFiles(modulePath(opts.Root), s.TestDir, sources.pkg)
+	mounted, err := overlay.MountIn(out+"_overlay", opts.Root, guard.Over(repeats.Over(s.changes)))
 	if err != nil {
 		return nil, "", err
 	}
@@ -91,14 +86,14 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 		return nil, trimBuildMessage(mounted.Origin(message), opts.Root), err
 	}
 	if _, err := os.Stat(dir); err != nil {
-		dir = filepath.Dir(out) // the tests are in the overlay only
+		dir = "" // the tests are in the overlay only
 	}
 	sum, err := sumFile(out)
 	if err != nil {
 		return nil, "", fmt.Errorf("read the test binary just built: %w", err)
 	}
 	return &binary{
-		path: out, dir: dir, nonce: nonce, sum: sum, tests: sources.tests,
+		path: out, dir: dir, sum: sum, tests: sources.tests,
 		place: newPlace(opts, s.Stage, sources),
 	}, "", nil
 }
@@ -269,39 +264,6 @@ func isTestName(name string) bool {
 	rest, ok := strings.CutPrefix(name, "Test")
 	first, _ := utf8.DecodeRuneInString(rest)
 	return ok && (rest == "" || !unicode.IsLower(first))
-}
-
-// guardSource is compiled into every test binary. After the tests have run it prints the nonce and the exit status. A
-// test passes only with this proof, whatever else the program prints and however it ends.
-const guardSource = `package %s
-
-import (
-	"fmt"
-	"os"
-	"testing"
-)
-
-func TestMain(m *testing.M) {
-	code := m.Run()
-	fmt.Printf("\n%%s %%d\n", %q, code)
-	os.Exit(code)
-}
-`
-
-// mount adds the guard to the files that are laid over the tree. The caller closes the result.
-func mount(opts Options, sources *testSources, dir string, changes overlay.Files, nonce, out string) (*overlay.Mounted, error) {
-	guard := overlay.Files{
-		path.Join(dir, guardFile): fmt.Appendf(nil, guardSource, sources.pkg, nonce),
-	}
-	return overlay.MountIn(out+"_overlay", opts.Root, guard.Over(changes))
-}
-
-func newNonce() (string, error) {
-	raw := make([]byte, nonceBytes)
-	if _, err := rand.Read(raw); err != nil {
-		return "", fmt.Errorf("generate a nonce: %w", err)
-	}
-	return hex.EncodeToString(raw), nil
 }
 
 func sumFile(path string) (sum [sha256.Size]byte, err error) {

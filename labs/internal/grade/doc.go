@@ -7,9 +7,9 @@
 //
 // Invariants:
 //
-//  1. A test passes only if the test framework reported exactly one PASS for it and no FAIL or SKIP, its process ended
-//     with status 0, and the guard printed its proof. The guard is a TestMain that the grader compiles into the test
-//     binary: after the tests it prints a random word. Neither printed text nor os.Exit(0) can replace it.
+//  1. A test passes only if the guard proves that its function returned and nothing failed, nothing was skipped, and its
+//     process ended with status 0. The guard is a TestMain that the grader compiles into the test binary (guard.go). Neither
+//     printed text, nor os.Exit(0), nor other arguments can replace its proof. Code that imports flag or testing is not built.
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its stage earns nothing.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On Linux this includes
 //     processes that left their process group.
@@ -30,8 +30,7 @@
 // Run grades a tree as it is. For an instructor, Pristine copies only a learner's implementation into a clone of the
 // course, so that edited tests and build files have no effect, and LoadPack adds hidden tests.
 //
-// The code under test runs in the process that tests it, as the user who grades. Malicious code can find the guard's
-// word in memory, change package testing through unsafe, read and write the user's files, and use the network. Pristine
-// reports unusual imports. Grade untrusted code in a container without network and with limits, and discard the
-// container.
+// The code under test runs in the process that tests it. Malicious code can find the guard's words in memory, change the
+// tests' variables, and use the network. Options.Untrusted keeps it away from files and other processes where the system
+// can (confine_linux.go). doc/grading.md tells instructors what remains.
 package grade

@@ -73,10 +73,9 @@ func evaluate(e execution, p place) evaluation {
 	return evaluation{outcome: Failed, message: failureMessage(e, p)}
 }
 
-// passed implements invariant 1 of the package. Code under test can print a PASS event but not the proof; the proof
-// with status 0 shows that nothing failed, but not that the test ran.
+// passed implements invariant 1 of the package.
 func passed(e execution) bool {
-	return e.proved && e.proofCode == 0 && e.exit == 0 && !e.timedOut && e.memory == 0 && e.processes == 0 &&
+	return e.completed && e.proved && e.proofCode == 0 && e.exit == 0 && !e.timedOut && e.memory == 0 && e.processes == 0 &&
 		e.passes == 1 && e.fails == 0 && e.skips == 0
 }
 
@@ -201,7 +200,7 @@ func failureMessage(e execution, p place) string {
 	case e.fails == 0 && !e.proved:
 		return fmt.Sprintf("the process ended (exit status %d) in the middle of the test: "+
 			"does the code call os.Exit or log.Fatal?", e.exit)
-	case e.fails == 0 && e.passes != 1:
+	case e.fails == 0 && (e.passes != 1 || e.proofCode == 0):
 		return "the test did not report a result of its own"
 	}
 	reason, others := pickReason(e, p)

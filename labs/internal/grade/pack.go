@@ -10,8 +10,7 @@
 //	                   timeout_seconds = 20      # default 10
 //	  engine/batch_test.go
 //
-// The files exist only while the tests are compiled, so the code under test can't read them. Tests embed the data that
-// they need.
+// The files are in the graded tree only while the tests are compiled. Tests embed the data that they need.
 
 package grade
 

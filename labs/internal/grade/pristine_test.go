@@ -48,7 +48,7 @@ func TestUnseen(t *testing.T) {
 	}
 	for _, root := range []string{".", os.Getenv("GRADED")} {
 		filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || filepath.Base(path) == "unseen_test.go" {
+			if filepath.Base(path) == "unseen_test.go" {
 				t.Error("hidden tests can be read: ", path, err)
 			}
 			return nil
@@ -109,7 +109,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	require.NoError(t, err)
 	t.Setenv("LABS_TEST_SECRET", "a token")
 	report, err := grade.Run(context.Background(), grade.Options{
-		Root: graded, CleanEnv: true, Env: []string{"GRADED=" + graded}, Stages: append([]course.Stage{stage9a},
+		Root: graded, Untrusted: true, Env: []string{"GRADED=" + graded}, Stages: append([]course.Stage{stage9a},
 			hidden.Stages...), Hidden: func(stage string) bool { return stage == "midterm/9a" },
 		Overlay: func(string) overlay.Files { return hidden.Files },
 

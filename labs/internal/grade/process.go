@@ -4,7 +4,9 @@
 package grade
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"io/fs"
@@ -41,7 +43,7 @@ const (
 func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Duration, opts Options) execution {
 	begun := make(chan struct{})
 	e := execution{
-		transcript: transcript{test: t.Name, nonce: b.nonce, headMax: opts.HeadBytes,
+		transcript: transcript{test: t.Name, nonce: rand.Text(), passWord: rand.Text(), headMax: opts.HeadBytes,
 			onBegin: sync.OnceFunc(func() { close(begun) })},
 		limit: t.Timeout(), memoryMax: opts.MemoryBytes, exit: -1,
 	}
@@ -53,16 +55,18 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 	}
 	defer os.RemoveAll(temp)
 
-	mark, err := newNonce()
-	if err != nil {
-		e.startErr = err
-		return e
-	}
+	mark := rand.Text()
 	args := []string{"-test.run=^" + t.Name + "$", "-test.v=test2json", "-test.paniconexit0", "-test.timeout=0",
 		"-test.count=1"}
-	cmd := exec.Command(b.path, append(args, opts.Args...)...)
-	cmd.Dir = b.dir
+	cmd := exec.Command(b.path)
+	cmd.Stdin = strings.NewReader(guardInput(&e.transcript, append(args, opts.Args...)))
+	cmd.Dir = cmp.Or(b.dir, temp)
 	cmd.Env = testEnv(opts, temp, mark)
+	if opts.Untrusted {
+		if e.startErr = confine(cmd, temp); e.startErr != nil {
+			return e
+		}
+	}
 	ownGroup(cmd)
 	finish, err := copyOutput(cmd, &e.transcript)
 	if err != nil {
@@ -152,7 +156,7 @@ func keepTraces(opts Options, temp string) (kept []string) {
 // testEnv returns the environment of a test process: the grader's, with its own temporary directory.
 func testEnv(opts Options, temp, mark string) []string {
 	env := os.Environ()
-	if opts.CleanEnv {
+	if opts.Untrusted {
 		env = []string{"HOME=" + temp}
 		for _, name := range []string{"PATH", "LANG", "TZ"} {
 			if value, set := os.LookupEnv(name); set {

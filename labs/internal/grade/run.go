@@ -45,8 +45,9 @@ type Options struct {
 	StartLimit  time.Duration           // a test must begin within this time; 0: DefaultStartLimit
 	Hidden      func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
 	Env         []string                // added to the environment of go build and of the tests
-	// CleanEnv hides the environment from the tests, except PATH, LANG and TZ: it may contain secrets.
-	CleanEnv    bool
+	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain secrets. If CanConfine, it also hides
+	// other processes, and all files but the test's own.
+	Untrusted   bool
 	Args        []string                        // added to the arguments of each test's process, for example -seed=7
 	TraceDir    string                          // directory in the tree for traces of failed runs; "": none
 	Replay      func(stage, test string) string // returns a command that runs the test again; nil: go run ./labs test
@@ -254,11 +255,14 @@ func (r *runner) runTests(ctx context.Context) error {
 			return order(r.opts.First(a.s.ID, a.s.tests[a.index].Name)) - order(r.opts.First(b.s.ID, b.s.tests[b.index].Name))
 		})
 	}
-	parallel(r.opts.Jobs, len(jobs), func(i int) {
-		if ctx.Err() == nil {
-			r.runJob(ctx, jobs[i].s, jobs[i].index)
-		}
-	})
+	// A hidden test must not be able to tell anything to a test whose output the learner sees, so it runs after those have ended.
+	for _, hidden := range []bool{false, true} {
+		parallel(r.opts.Jobs, len(jobs), func(i int) {
+			if ctx.Err() == nil && r.opts.Hidden(jobs[i].s.ID) == hidden {
+				r.runJob(ctx, jobs[i].s, jobs[i].index)
+			}
+		})
+	}
 	return r.fault
 }
 
@@ -409,6 +413,10 @@ func (r *runner) checkBinaries() {
 // report returns the results in the order of the course.
 func (r *runner) report() *Report {
 	report := &Report{}
+	if r.opts.Untrusted && !CanConfine() {
+		report.Notices = append(report.Notices, "this system can't confine tests, which needs Linux 5.19 with Landlock: "+
+			"the learner's code could read and write your files, hidden tests included")
+	}
 	for _, s := range r.stages {
 		if len(s.tests) == 0 && r.opts.Only != nil {
 			continue

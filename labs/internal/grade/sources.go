@@ -21,12 +21,19 @@ import (
 // Sources returns the directories of the module's packages that the tests in testDir import, directly or not, beginning
 // with testDir, and all Go files in them. Paths are relative to root. The code need not compile.
 func Sources(root, testDir string) (dirs, files []string, err error) {
+	return reachable(root, []string{testDir}, testDir)
+}
+
+// reachable is like Sources for the packages in queue. Of test files, it reads only those in testDir.
+func reachable(root string, queue []string, testDir string) (dirs, files []string, err error) {
 	module := modulePath(root)
 	if module == "" {
 		return nil, nil, fmt.Errorf("%s has no go.mod: run this at the root of the tree", root)
 	}
-	queue := []string{testDir}
-	seen := map[string]bool{testDir: true}
+	seen := map[string]bool{}
+	for _, dir := range queue {
+		seen[dir] = true
+	}
 	for len(queue) > 0 {
 		dir := queue[0]
 		queue = queue[1:]

@@ -43,7 +43,7 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(graded, "labs/tests/check/check.go"))
 	require.NoError(t, err)
 	assert.Equal(t, files["labs/tests/check/check.go"], string(got))
-	report, err := grade.Run(context.Background(), grade.Options{Root: graded, CleanEnv: true,
+	report, err := grade.Run(context.Background(), grade.Options{Root: graded, Untrusted: true,
 		Stages: []course.Stage{stage}, Only: regexp.MustCompile("^TestBox$")})
 	require.NoError(t, err)
 	if got := find(t, report, "TestBox"); got.Outcome != grade.Failed {

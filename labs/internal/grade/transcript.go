@@ -23,10 +23,11 @@ const (
 
 // transcript is an io.Writer for the output of a test process.
 type transcript struct {
-	test    string // the test whose result counts
-	nonce   string // of the guard
-	onBegin func() // is called when the test begins, maybe more than once; may be nil
-	headMax int    // bytes to keep of the beginning of the output
+	test     string // the test whose result counts
+	nonce    string // the guard prints it when the tests have ended
+	passWord string // the guard prints it if the test has passed
+	onBegin  func() // is called when the test begins, maybe more than once; may be nil
+	headMax  int    // bytes to keep of the beginning of the output
 
 	line    []byte
 	head    []byte
@@ -43,7 +44,8 @@ type transcript struct {
 	open    bool // the last block may continue on the next line
 	replays []string
 
-	proved    bool
+	completed bool // the guard has printed passWord
+	proved    bool // the guard has printed nonce
 	proofCode int
 }
 
@@ -91,6 +93,10 @@ func (t *transcript) Write(p []byte) (int, error) {
 func (t *transcript) flush() {
 	line := string(t.line)
 	t.line = t.line[:0]
+	if line != "" && line == t.passWord {
+		t.completed = true
+		return
+	}
 	if word, code, ok := strings.Cut(line, " "); ok && word == t.nonce {
 		t.proved = true
 		t.proofCode, _ = strconv.Atoi(code)
@@ -135,9 +141,7 @@ func (t *transcript) parseMarked(line string) bool {
 		}
 		return true
 	case "--- SKIP:":
-		if own {
-			t.skips++
-		}
+		t.skips++ // also of a subtest: the code under test may get hold of a testing.T
 	case "--- FAIL:":
 		t.failed = append(t.failed, name)
 		if own {

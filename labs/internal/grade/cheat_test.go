@@ -1,0 +1,114 @@
+// Code that tries to get points without earning them.
+
+package grade_test
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/tools/txtar"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+var cheatStage = course.Stage{ID: "9a", TestDir: "labs/tests/9a", Functions: []course.Function{{File: "box/box.go", Name: "Get"}},
+	Tests: []course.Test{{Name: "TestBox", Points: 1, TimeoutSeconds: 60}, {Name: "TestSpy", Points: 1, TimeoutSeconds: 60}}}
+
+func cheatTree(t *testing.T) string {
+	archive, err := txtar.ParseFile("testdata/cheats.txtar")
+	require.NoError(t, err)
+	files, err := txtar.FS(archive)
+	require.NoError(t, err)
+	root := t.TempDir()
+	require.NoError(t, os.CopyFS(root, files))
+	return root
+}
+
+func TestCheatsEarnNothing(t *testing.T) {
+	tests, buildErr, err := grade.Build(t.Context(), grade.Options{Root: cheatTree(t), Untrusted: true}, cheatStage)
+	require.NoError(t, err)
+	require.Empty(t, buildErr)
+	defer tests.Close()
+	honest := tests.Run(t.Context(), cheatStage.Tests[0])
+	require.Equal(t, grade.Passed, honest.Outcome, honest.Output)
+	for _, cheat := range []string{
+		"runs no test", "lists the tests", "runs no subtest", "runs short tests", "runs no seed",
+		"exits in init", "exits", "ends the goroutine", "skips", "skips a subtest",
+		"reads the input first", "searches its arguments and environment", "searches its program",
+		"rewrites the output", "skips and rewrites the output",
+	} {
+		got := tests.WithEnv("CHEAT="+cheat).Run(t.Context(), cheatStage.Tests[0])
+		assert.Contains(t, []grade.Outcome{grade.Failed, grade.Crashed}, got.Outcome, cheat)
+	}
+}
+
+func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
+	for code, want := range map[string]string{
+		`import _ "flag"`:                 "a/more.go imports flag",
+		"import _ `testing`":              "a/more.go imports testing",
+		`import _ "testing/quick"`:        "a/more.go imports testing/quick",
+		`import "C"`:                      "a/more.go imports C",
+		"//go:linkname f testing.Short\n": "a/more.go has a go:linkname",
+	} {
+		root := cheatTree(t)
+		write(t, root, map[string]string{"a/more.go": "package a\n" + code})
+		_, buildErr, err := grade.Build(t.Context(), grade.Options{Root: root}, cheatStage)
+		require.NoError(t, err)
+		assert.Contains(t, buildErr, want)
+	}
+}
+
+func TestHiddenTestsAreOutOfReach(t *testing.T) {
+	if !grade.CanConfine() {
+		t.Skip("this system has no Landlock")
+	}
+	dir := t.TempDir()
+	write(t, dir, map[string]string{grade.PackFile: packToml,
+		"unseen_test.go": "package hidden\nimport \"testing\"\nfunc TestUnseen(*testing.T) {}\nfunc TestUnseenToo(*testing.T) {}\n"})
+	pack, err := grade.LoadPack(dir, []course.Stage{cheatStage})
+	require.NoError(t, err)
+	var order []string
+	report, err := grade.Run(t.Context(), grade.Options{
+		Root: cheatTree(t), Stages: append([]course.Stage{cheatStage}, pack.Stages...), Untrusted: true, Env: []string{"PACK=" + dir},
+		Only:    regexp.MustCompile("^Test(Spy|Unseen)$"),
+		Overlay: func(string) overlay.Files { return pack.Files },
+		Hidden:  func(stage string) bool { return stage != "9a" },
+		Observe: func(e grade.Event) {
+			if e.Started != "" || e.Done != nil {
+				order = append(order, e.Stage)
+			}
+		}})
+	require.NoError(t, err)
+	assert.True(t, report.Passed(), find(t, report, "TestSpy").Output)
+	assert.Equal(t, []string{"9a", "9a", "midterm/9a", "midterm/9a"}, order)
+}
+
+func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
+	courseTree, learner, graded := cheatTree(t), cheatTree(t), t.TempDir()
+	write(t, courseTree, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/unseen_test.go": hiddenTest})
+	write(t, learner, map[string]string{"0/first.go": "package first\n"})
+	_, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage})
+	require.NoError(t, err)
+	assert.NoDirExists(t, graded+"/midterm")
+	assert.NoDirExists(t, graded+"/0")
+}
+
+func TestCopyOfTheReferenceIsNoted(t *testing.T) {
+	tree := func(body string) overlay.Files {
+		return overlay.Files{"box/box.go": []byte("package box\nfunc Get(n int) int {" + body + "}")}
+	}
+	reference := tree("sum := n + 1; return sum")
+	for body, copied := range map[string]bool{
+		"sum := n + 1; return sum":            true,
+		"\n// mine\nx := n +\n1\nreturn x\n":  true,
+		"return n + 1":                        false,
+		`panic("9a: Get is not implemented")`: false,
+	} {
+		assert.Equal(t, copied, len(grade.Copied(tree(body), reference, []course.Stage{cheatStage})) == 1, body)
+	}
+}

@@ -1,0 +1,121 @@
+// Confinement with Landlock (Linux 5.13; man 7 landlock), which needs no privileges.
+//
+// A thread can confine only itself and what it executes. So the grader starts its own program, which confines itself and then becomes
+// the test.
+
+package grade
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// confineEnv holds the rights of the process as JSON: a map from paths to Landlock's access bits.
+const confineEnv = "LABS_GRADE_CONFINE"
+
+const (
+	mayReadFile = unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_EXECUTE
+	mayRead     = mayReadFile | unix.LANDLOCK_ACCESS_FS_READ_DIR
+	mayWrite    = ^uint64(unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_CHAR) // a device would open the disk
+)
+
+// systemRights lets a program load its libraries and resolve localhost. /proc is missing because it shows other processes.
+func systemRights() map[string]uint64 {
+	rights := map[string]uint64{"/dev/null": mayReadFile | unix.LANDLOCK_ACCESS_FS_WRITE_FILE}
+	for _, dir := range []string{"/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64", "/nix/store", "/sys"} {
+		rights[dir] = mayRead
+	}
+	for _, file := range []string{"/etc/ld.so.cache", "/etc/hosts", "/etc/nsswitch.conf", "/etc/localtime", "/dev/urandom"} {
+		rights[file] = mayReadFile
+	}
+	return rights
+}
+
+// landlockVersion returns the version of the kernel's Landlock, or 0 if it has none.
+func landlockVersion() int {
+	version, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
+	if errno != 0 {
+		return 0
+	}
+	return int(version)
+}
+
+// CanConfine reports whether this system can keep a test away from other files. The first version of Landlock can't be used, because it
+// forbids moving a file to another directory.
+func CanConfine() bool { return landlockVersion() >= 2 }
+
+// confine changes cmd so that its process can write only below temp, and read only that, its working directory, its program and the
+// system's libraries. It does nothing unless CanConfine.
+func confine(cmd *exec.Cmd, temp string) error {
+	if !CanConfine() {
+		return nil
+	}
+	if err := unix.Access(cmd.Path, unix.X_OK); err != nil { // later, this would look like a failure of the test
+		return &os.PathError{Op: "fork/exec", Path: cmd.Path, Err: err}
+	}
+	rights := systemRights()
+	rights[cmd.Path], rights[cmd.Dir] = mayReadFile, mayRead
+	rights[temp] = mayWrite
+	text, err := json.Marshal(rights)
+	cmd.Path, cmd.Env = "/proc/self/exe", append(cmd.Env, confineEnv+"="+string(text))
+	return err
+}
+
+// An init function runs on the main thread, and in every program that has this package.
+func init() {
+	text := os.Getenv(confineEnv)
+	if text == "" {
+		return
+	}
+	os.Unsetenv(confineEnv)
+	var rights map[string]uint64
+	err := json.Unmarshal([]byte(text), &rights)
+	if err == nil {
+		err = restrictThread(rights)
+	}
+	if err == nil {
+		err = syscall.Exec(os.Args[0], os.Args, os.Environ())
+	}
+	fmt.Fprintln(os.Stderr, "confine the test:", err)
+	os.Exit(2)
+}
+
+// restrictThread takes all other rights to files from the calling thread. Paths that don't exist are skipped.
+func restrictThread(rights map[string]uint64) error {
+	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1} // all rights of version 2
+	version := landlockVersion()
+	if version >= 3 {
+		attr.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+	}
+	if version >= 6 {
+		attr.Scoped = unix.LANDLOCK_SCOPE_SIGNAL
+	}
+	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr), 0)
+	if errno != 0 {
+		return errno
+	}
+	for name, access := range rights {
+		fd, err := unix.Open(name, unix.O_PATH|unix.O_CLOEXEC, 0)
+		if err != nil {
+			continue
+		}
+		rule := unix.LandlockPathBeneathAttr{Allowed_access: access & attr.Handled_access_fs, Parent_fd: int32(fd)}
+		_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, ruleset, unix.LANDLOCK_RULE_PATH_BENEATH, uintptr(unsafe.Pointer(&rule)), 0, 0, 0)
+		if errno != 0 {
+			return fmt.Errorf("%s: %w", name, errno)
+		}
+	}
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return err
+	}
+	if _, _, errno := unix.Syscall(unix.SYS_LANDLOCK_RESTRICT_SELF, ruleset, 0, 0); errno != 0 {
+		return errno
+	}
+	return nil
+}

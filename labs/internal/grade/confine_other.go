@@ -1,0 +1,10 @@
+//go:build !linux
+
+package grade
+
+import "os/exec"
+
+// CanConfine reports whether this system can keep a test away from other files.
+func CanConfine() bool { return false }
+
+func confine(*exec.Cmd, string) error { return nil }

@@ -1,0 +1,129 @@
+// The guard: code that the grader compiles into a test binary, to prove that a test's function ran to its end.
+//
+//	standard input of the process:  END \x00 PASS \x00 TEST \x00 ARGUMENT \x00 ARGUMENT ...
+//	its last lines:                 PASS              if the function returned, and the test neither failed nor was skipped
+//	                                END STATUS
+//
+// END and PASS are random words for this process alone. They are in no file, command line or environment, and the guard reads them
+// before any code under test is initialized.
+
+package grade
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+const inputSource = `package input
+
+import "syscall"
+
+var Text string
+
+func init() {
+	buf := make([]byte, 4096)
+	for {
+		n, err := syscall.Read(syscall.Stdin, buf)
+		if n > 0 {
+			Text += string(buf[:n])
+		} else if err != syscall.EINTR {
+			return
+		}
+	}
+}
+`
+
+// guardSource takes its flags from the input, because an init function can change os.Args. Package testing has no public way to
+// wrap the function of a test. The names of the imports must not collide with declarations of the tests.
+const guardSource = `package %s
+
+import (
+	labsflag "flag"
+	labsfmt "fmt"
+	labsos "os"
+	labsreflect "reflect"
+	labsstrings "strings"
+	"testing"
+
+	labsinput %q
+)
+
+func TestMain(m *testing.M) {
+	words := labsstrings.Split(labsinput.Text, "\x00")
+	end, pass, name := words[0], words[1], words[2]
+	labsflag.CommandLine.Parse(words[3:])
+	passed := false
+	tests := *(*[]testing.InternalTest)(labsreflect.ValueOf(m).Elem().FieldByName("tests").Addr().UnsafePointer())
+	for i, test := range tests {
+		if test.Name == name {
+			tests[i].F = func(t *testing.T) {
+				returned := false
+				t.Cleanup(func() { passed = returned && !t.Skipped() })
+				test.F(t)
+				returned = true
+			}
+		}
+	}
+	code := m.Run()
+	if passed && code == 0 {
+		labsfmt.Printf("\n%%s", pass)
+	}
+	labsfmt.Printf("\n%%s %%d\n", end, code)
+	labsos.Exit(code)
+}
+`
+
+// guardFiles returns the guard for the tests of package pkg in dir.
+//
+// Of the packages whose imports are initialized, Go initializes the one with the smallest import path first. So the package that reads
+// the input begins with a digit, and imports only what any other reader would need too. The rest of its name is random, so that the
+// code under test can't import it.
+func guardFiles(module, dir, pkg string) overlay.Files {
+	input := "0" + strings.ToLower(rand.Text())
+	return overlay.Files{
+		path.Join(input, "input.go"):            []byte(inputSource),
+		path.Join(dir, "zz_labs_guard_test.go"): fmt.Appendf(nil, guardSource, pkg, path.Join(module, input)),
+	}
+}
+
+// guardInput returns the standard input of the process whose output t parses.
+func guardInput(t *transcript, args []string) string {
+	return strings.Join(append([]string{t.nonce, t.passWord, t.test}, args...), "\x00")
+}
+
+// forbiddenImports maps packages that the code under test must not import to the reason.
+var forbiddenImports = map[string]string{
+	"flag":    "flags choose the tests and their seeds",
+	"testing": "it controls the tests",
+	"C":       "the C compiler can read any file",
+}
+
+// forbiddenCode returns a message if the packages of the stages, or packages of the module that they import, could change what the tests
+// do. Otherwise it returns "".
+func forbiddenCode(root string, stages []course.Stage) string {
+	dirs := slices.Sorted(maps.Keys(stageDirs(stages)))
+	_, files, _ := reachable(root, dirs, "") // the compiler reports what can't be read
+	for _, name := range files {
+		file := filepath.Join(root, filepath.FromSlash(name))
+		for _, imported := range imports(file) {
+			first, _, _ := strings.Cut(imported, "/")
+			if why := forbiddenImports[first]; why != "" {
+				return fmt.Sprintf("%s imports %s, which the code under test must not use, directly or through other packages: %s",
+					name, imported, why)
+			}
+		}
+		if content, _ := os.ReadFile(file); strings.Contains(string(content), "//go:linkname") {
+			return name + " has a go:linkname directive, which the code under test must not use: it reaches into the tests"
+		}
+	}
+	return ""
+}
