@@ -46,6 +46,7 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	// The template of .gitignore has another name, so that git does not apply it to the clone.
 	for template, file := range map[string]string{
 		"Makefile": "Makefile", "README.md": "README.md", "gitignore": ".gitignore",
+		"vscode.json": ".vscode/settings.json", "goland.xml": ".run/tests.run.xml",
 	} {
 		if files[file], err = render("template/"+template, rest); err != nil {
 			return nil, err

@@ -4,6 +4,7 @@
 //	clone of TinyKV                     a learner's workspace
 //	  the reference      --Create-->      the starter (package starter), handouts, graded tests
 //	  labs/mutants                        Makefile, README.md for a learner
+//	                                      .vscode, .run             settings for the test button of VS Code and GoLand
 //	                                      .labs/workspace.json      the first stage that has stubs
 //	                                      .labs/reference.tar.gz    the reference
 //	                                      .git                      one commit, so that git diff shows the learner's work

@@ -69,6 +69,9 @@ func (t *Tree) Current() (string, error) {
 	return "", nil
 }
 
+// plainTestFile stops graded tests that were built without an overlay, or builds them again with one.
+const plainTestFile = "labs/tests/explain/workspace.go"
+
 // OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its JSON file. Each call
 // replaces what the last one wrote for the same stage.
 func (t *Tree) OverlayFile(stage string) (string, error) {
@@ -76,6 +79,7 @@ func (t *Tree) OverlayFile(stage string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	changes.Delete(plainTestFile)
 	mounted, err := overlay.MountIn(filepath.Join(t.Root, overlayDir, cmp.Or(stage, "program")), t.Root, changes)
 	if err != nil {
 		return "", err
