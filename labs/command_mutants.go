@@ -29,7 +29,8 @@ A mutant that survives shows that a test is missing. The exit status is 0 if all
 corpus says why no test can kill them.`))
 	register(corpusCommand("variants", mutant.Variants,
 		"Run correct programs of another design: each must pass",
-		`Run the correct programs of labs/variants against the graded tests of their stage: all tests must pass.
+		`Run the correct programs of labs/variants against the graded tests of their stage: all tests must pass. One more is generated:
+in wrapped_errors, every function that learners write wraps the errors that it returns.
 
 A variant that is rejected shows a test that demands more than the contract.`))
 }
@@ -99,6 +100,12 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 	found := false
 	for _, s := range stages {
 		entries, err := mutant.Load(c.root, c.kind, s)
+		if err == nil && c.kind == mutant.Variants {
+			var wrapped mutant.Entry
+			wrapped, err = mutant.WrappedErrors(c.root, course.Stages())
+			wrapped.Stage = s.ID
+			entries = append(entries, wrapped)
+		}
 		if c.mechanical {
 			entries, err = mutant.Mechanical(c.root, s)
 			// Each clause needs a direct test: a failed seed says little about the mistake.

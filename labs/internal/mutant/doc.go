@@ -20,7 +20,8 @@
 // Run builds one program that contains the changed functions of all entries, and selects one by an environment variable
 // (mutant schemata). Entries that change more than functions are built on their own.
 //
-// Mechanical generates mutants: each function of a stage with one condition, operator or statement changed.
+// Mechanical generates mutants: each function of a stage with one condition, operator or statement changed. WrappedErrors generates a
+// variant.
 //
 // The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug out, and names a test that searches
 // with generated faults (Bug).

@@ -1,0 +1,71 @@
+// A generated variant: the program of a learner who adds context to every error.
+
+package mutant
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// WrappedErrors returns the variant in which each function of the table wraps the errors that it returns with %w. Only io.EOF stays as it
+// is, because package io demands that. The caller sets the variant's Stage. It is the same for all stages, because a stage's tests also
+// run the learner's earlier stages.
+func WrappedErrors(root string, table []course.Stage) (Entry, error) {
+	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
+	for _, s := range table {
+		files, err := overlay.ReadFiles(root, s.Files())
+		if err != nil {
+			return Entry{}, err
+		}
+		for _, file := range files.Paths() {
+			src, err := parse(file, files[file])
+			if err != nil {
+				return Entry{}, err
+			}
+			text := string(src.content)
+			for _, name := range slices.Backward(src.names) { // from the end, so that offsets stay valid
+				if slices.Contains(s.Functions, course.Function{File: file, Name: name}) {
+					text = src.wrapErrors(text, name)
+				}
+			}
+			if text != string(src.content) {
+				at := src.fset.Position(src.file.Name.End()).Offset
+				text = text[:at] + `; import (wrapfmt "fmt"; wrapio "io")` + text[at:]
+				e.Edits = append(e.Edits, overlay.Edit{File: file, Old: string(src.content), New: text})
+			}
+		}
+	}
+	return e, nil
+}
+
+// wrapErrors names the results of a function in text, and defers a call that wraps those of type error.
+func (s *source) wrapErrors(text, function string) string {
+	f := s.functions[function]
+	types := s.types(f.Type.Results)
+	if !slices.Contains(types, "error") {
+		return text
+	}
+	var names, results []string
+	for _, field := range f.Type.Results.List {
+		for _, n := range field.Names {
+			names = append(names, n.Name)
+		}
+	}
+	wraps := ""
+	for i, typ := range types {
+		name := fmt.Sprint("wrapResult", i)
+		if names != nil && names[i] != "_" {
+			name = names[i]
+		}
+		results = append(results, name+" "+typ)
+		if typ == "error" {
+			wraps += fmt.Sprintf(`if %[1]s != nil && %[1]s != wrapio.EOF { %[1]s = wrapfmt.Errorf("%[2]s: %%w", %[1]s) };`, name, function)
+		}
+	}
+	from, to := s.fset.Position(f.Type.Results.Pos()).Offset, s.fset.Position(f.Body.Lbrace).Offset+1
+	return fmt.Sprintf("%s(%s) { defer func() { %s }();%s", text[:from], strings.Join(results, ", "), wraps, text[to:])
+}
