@@ -205,7 +205,7 @@ func (c *Cluster) at(when time.Duration, e event) { c.queue.Push(int64(when), e)
 func (c *Cluster) result(err error) Result {
 	c.recordLog()
 	res := Result{Seed: c.seed, Err: err, Hash: c.hash, Events: c.events, Now: c.now, Counts: c.counts, Coverage: c.coverage,
-		EventLog: c.eventLog, Decisions: c.decisions, HistoryPage: c.historyPage}
+		EventLog: c.eventLog, Causes: c.causes, Decisions: c.decisions, HistoryPage: c.historyPage}
 	if err != nil {
 		res.State = c.describe()
 	}

@@ -49,7 +49,7 @@
 //	history-undecided     the checker has reached its time limit: make the run shorter
 //	persist-before-send   votes, acknowledgements and terms are durable before they are sent
 //	durable-quorum        an applied entry was durable on a majority of its region's voters
-//	durable               a restart finds what was durable: term, vote, log, data
+//	durable               a restart finds what was durable: term, vote, log, data; no write empties a log
 //	log-kept              the log contains every entry that the data store may lose
 //	monotone              terms and applied positions never decrease
 //	published-applied     a view claims no more than is applied

@@ -83,6 +83,7 @@ type Result struct {
 	Now         time.Duration // the virtual time at the end
 	Counts      Counts
 	Coverage    []rafttest.CoveragePoint // in the order of their first occurrence
+	Causes      []string                 // if Options.LogEvents and Record: the faults and calls, each a time and a sentence
 	EventLog    []string                 // if Options.LogEvents
 	Decisions   []Decision               // if Options.Record
 	State       string                   // of every store, if Err is not nil

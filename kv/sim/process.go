@@ -135,6 +135,9 @@ func (p *process) start() {
 	for _, r := range p.replicas {
 		r.checkStart()
 	}
+	if c.now > 0 {
+		c.logf(p, "starts again")
+	}
 	c.hashEvent(p, "start")
 	p.logStates()
 	p.scheduleTick()
@@ -377,6 +380,7 @@ func (p *process) crash() {
 		p.writeUnsynced()
 	}
 	c.cover("crash")
+	c.logf(p, "crashes, and may lose what it has not synced")
 	c.hashEvent(p, "crash", uint64(p.incarnation))
 	p.end()
 	if !c.livenessPhase {

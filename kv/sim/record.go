@@ -12,7 +12,8 @@ type recorder struct {
 	recording bool
 	replaying bool // decisions come from list
 	decisions []Decision
-	logged    int // lines of the event log that belong to earlier decisions
+	causes    []string // see Result
+	logged    int      // lines of the event log that belong to earlier decisions
 
 	list      []Decision    // still to be replayed
 	replayEnd time.Duration // when the replay is considered complete
@@ -26,8 +27,11 @@ func (c *Cluster) record(d Decision) {
 	}
 	c.recordLog()
 	c.decisions = append(c.decisions, d)
-	if c.opts.LogEvents && d.Verb != VerbCall {
-		c.logf(nil, "%s", d.String())
+	if c.opts.LogEvents && isCause(d) {
+		c.causes = append(c.causes, fmt.Sprintf("%.3f %s", ticks(d.At), c.sentence(&d)))
+	}
+	if c.opts.LogEvents && d.Verb != VerbCall && d.Verb != VerbStart {
+		c.logf(nil, "! %s", c.sentence(&d))
 		c.logged = len(c.eventLog)
 	}
 }

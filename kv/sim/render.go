@@ -66,14 +66,10 @@ func (c *Cluster) describeCall(a *attempt) string {
 	if a.call == nil {
 		return fmt.Sprintf("the operator's request %d", a.id)
 	}
-	var names []string
-	for _, key := range a.call.keys {
-		names = append(names, c.keyName(key))
-	}
 	if a.call.command != nil {
 		return fmt.Sprintf("request %d: %s %q at %d", a.id, a.call.command.what, a.call.command.keys, a.call.command.access.StartTS)
 	}
-	s := fmt.Sprintf("call %d, request %d: %v %s", a.call.id, a.id, a.call.kind, strings.Join(names, ", "))
+	s := fmt.Sprintf("call %d, request %d: %v %s", a.call.id, a.id, a.call.kind, c.keyNames(a.call.keys))
 	if a.call.kind == callPut || a.call.kind == callSwap {
 		s += " = " + valueName(a.value)
 	}

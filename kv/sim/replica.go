@@ -158,6 +158,12 @@ func (r *replicaState) checkLog(how engine.Durability) {
 		r.logRemoved()
 		return
 	}
+	// A leader's entry or a snapshot may replace entries, but nothing else removes them.
+	if was := r.durable.last; found.last == found.truncated && found.last.Index < was.Index && 0 < found.last.Index &&
+		found.truncated.Index <= r.truncated && !found.installing && !r.p.corrupted {
+		r.fail("durable", "a write empties the log, which had durable entries up to %d/%d: the leader may have counted on them",
+			was.Index, was.Term)
+	}
 	if found.truncated.Index > max(r.durable.applied, replica.InitialPosition.Index) && !found.installing && r.member {
 		r.fail("log-kept", "the log is compacted up to %d, but the data is only durable up to %d", found.truncated.Index,
 			r.durable.applied)
@@ -298,6 +304,7 @@ func (r *replicaState) checkApplied(s engine.Snapshot) {
 	case !existed:
 		before = replica.InitialPosition.Index // a split has created the region
 		r.p.c.cover("region created")
+		r.p.c.logf(r.p, "creates region %d by a split", r.id)
 	}
 	if r.applied < before {
 		r.fail("apply-order", "applied %d after %d", r.applied, before)

@@ -52,7 +52,7 @@ func (w *Scenario) shrink(text string, stop func() bool) rafttest.Shrunk {
 
 func outcome(res Result) rafttest.Outcome {
 	out := rafttest.Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
-		State: res.State, Trace: func(test, scenario string) string {
+		Causes: res.Causes, State: res.State, Trace: func(test, scenario string) string {
 			trace := Trace{Test: test, Scenario: scenario, Seed: res.Seed, Decisions: res.Decisions}
 			if res.Err != nil {
 				trace.Failure = res.Err.Error() + "\n" + res.State

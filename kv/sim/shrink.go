@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 
 	"tinykv/raft/rafttest"
@@ -44,7 +43,7 @@ func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) 
 		isClientCall,
 	}}
 	list = search.Shrink(list)
-	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && len(causes(list)) > fewCauses; s.otherSeeds *= 4 {
+	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && countCauses(list) > fewCauses; s.otherSeeds *= 4 {
 		list = search.Shrink(list)
 	}
 
@@ -52,7 +51,7 @@ func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) 
 	c.opts.LogEvents, c.recording, c.states = true, true, map[*replicaState]string{}
 	res := c.replay(list).Result
 	res.Decisions = list
-	shrunk := rafttest.Shrunk{Outcome: outcome(res), Causes: causes(list), Before: len(causes(trace.Decisions))}
+	shrunk := rafttest.Shrunk{Outcome: outcome(res), Before: countCauses(trace.Decisions)}
 	shrunk.Decisions = len(list)
 	return shrunk
 }
@@ -90,13 +89,13 @@ func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	return list, len(res.Decisions) <= len(list)
 }
 
-func causes(list []Decision) (lines []string) {
+func countCauses(list []Decision) (n int) {
 	for _, d := range list {
 		if isCause(d) {
-			lines = append(lines, fmt.Sprintf("%.3f %s", ticks(d.At), &d))
+			n++
 		}
 	}
-	return lines
+	return n
 }
 
 // logDetail adds a line to the event log of a run that is drawn.

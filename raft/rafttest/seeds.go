@@ -42,7 +42,7 @@ func (w *Scenario) replay(text string) (Outcome, error) {
 
 func newOutcome(res Result) Outcome {
 	return Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
-		State: res.State, Trace: func(test, scenario string) string {
+		Causes: causes(res.Decisions), State: res.State, Trace: func(test, scenario string) string {
 			trace := Trace{Test: test, Scenario: scenario, Decisions: res.Decisions}
 			if res.Err != nil {
 				trace.Failure = res.Err.Error() + "\n" + res.State

@@ -2,7 +2,6 @@ package rafttest
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"tinykv/raft"
@@ -85,8 +84,7 @@ func Invariant(err error) string {
 // Shrunk is a failed run after shrinking. Its event log includes the states of the nodes, for a Timeline.
 type Shrunk struct {
 	Outcome
-	Causes []string // the faults and client calls that remain, as lines of the trace
-	Before int      // how many there were
+	Before int // how many causes there were
 }
 
 // isCause reports whether a decision is a fault or a client's call. A message that is never delivered needs no decision.
@@ -123,10 +121,6 @@ func (w *Scenario) shrink(text string, stop func() bool) Shrunk {
 	opts.Trace, opts.logStates = true, true
 	s := Shrunk{Outcome: newOutcome(Replay(list, opts).Result), Before: count(original.Decisions, isCause)}
 	s.Decisions = len(list)
-	for _, d := range list {
-		if isCause(d) {
-			s.Causes = append(s.Causes, fmt.Sprintf("%.2f %s", float64(d.At)/tickMicros, &d))
-		}
-	}
+	s.Causes = causes(list)
 	return s
 }

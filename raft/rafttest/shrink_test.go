@@ -53,5 +53,6 @@ func TestShrunkLossOfQuorumKeepsTwoCrashes(t *testing.T) {
 	list = list[:slices.IndexFunc(list, func(d Decision) bool { return d.Verb == VerbRecover })+1]
 	shrunk := w.shrink((&Trace{Decisions: list}).Format()+"crash 1\ncrash 2\n", func() bool { return false })
 	assert.Equal(t, "liveness", Invariant(shrunk.Err))
-	assert.Equal(t, []string{"0.00 crash 1 keep 0", "0.00 crash 2 keep 0"}, shrunk.Causes)
+	assert.Equal(t, []string{"0.00 node 1 is killed; its disk keeps 0 unsynced writes",
+		"0.00 node 2 is killed; its disk keeps 0 unsynced writes"}, shrunk.Causes)
 }

@@ -1,7 +1,6 @@
 package rafttest
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -43,6 +42,7 @@ type Outcome struct {
 	Coverage []CoveragePoint
 
 	EventLog    []string                           // one line for each event
+	Causes      []string                           // the faults and client calls: each a time and a sentence
 	State       string                             // the state of all nodes, if Err is not nil
 	Trace       func(test, scenario string) string // returns the run as a file, whose second line is "# test: " and the test
 	Attachments []Attachment                       // further files about the failure
@@ -58,7 +58,7 @@ type Attachment struct {
 }
 
 // RunSimulation runs seeds until one violates an invariant, and then fails the test. The failure shows the invariant,
-// the last events, and the command that replays the seed. The whole run is saved as a trace.
+// the story of the run, and the command that replays the seed. The whole run is saved as a trace.
 func RunSimulation(t testing.TB, s Simulation) {
 	t.Helper()
 	if file := flagValue("replay"); file != "" {
@@ -169,11 +169,8 @@ func traceDir() string { return filepath.Join(os.TempDir(), "tinykv-traces") }
 // shrinkTime limits the shrinking of a trace. The result is the shortest failing run found in that time.
 const shrinkTime = 20 * time.Second
 
-// saveShrunk shrinks the failing trace from a file, and saves the result as a trace and as a page. It returns lines for the report.
-func (s *Simulation) saveShrunk(t testing.TB, file, trace string) string {
-	if s.Shrink == nil {
-		return ""
-	}
+// reportShrunk shrinks the failing trace from a file, saves the result as a trace and as a page, and returns the report about it.
+func (s *Simulation) reportShrunk(t testing.TB, file, trace, when string) string {
 	began := time.Now()
 	shrunk := s.Shrink(trace, func() bool { return time.Since(began) > shrinkTime })
 	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions", shrunk.Before, len(shrunk.Causes), shrunk.Decisions)
@@ -181,7 +178,8 @@ func (s *Simulation) saveShrunk(t testing.TB, file, trace string) string {
 		Failure: strings.TrimSpace(fmt.Sprintf("%s\n%v", s.Rules[Invariant(shrunk.Err)], shrunk.Err))}
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".trace"), "-shrunk")
 	name = filepath.Join(traceDir(), name+"-shrunk")
-	return "    shrunk:   " + summary + "\n" + saveFile("trace", name+".trace", []byte(shrunk.Trace(packagePath()+" "+t.Name(), s.Scenario))) +
+	return s.failureText(shrunk.Outcome, when) + "    shrunk:   " + summary + "\n" +
+		saveFile("trace", name+".trace", []byte(shrunk.Trace(packagePath()+" "+t.Name(), s.Scenario))) +
 		saveFile("page", name+".html", page.HTML())
 }
 
@@ -194,31 +192,6 @@ func saveFile(what, file string, content []byte) string {
 		return fmt.Sprintf("    %-9s not saved: %v\n", what+":", err)
 	}
 	return fmt.Sprintf("    %-9s %s\n", what+":", file)
-}
-
-// failureLogLines is the number of events in a failure's report: enough for the cause, and still one screen.
-const failureLogLines = 40
-
-// failureText returns the report about a run that violated an invariant.
-func (s *Simulation) failureText(out Outcome, when string) string {
-	var b strings.Builder
-	invariant, text := "failed", out.Err.Error()
-	if f, ok := out.Err.(Failure); ok {
-		invariant, text = f.Invariant, f.Text
-	}
-	rule := cmp.Or(s.Rules[invariant], s.Rules[""])
-	if rule != "" {
-		invariant, text = rule, out.Err.Error()
-	}
-	fmt.Fprintf(&b, "%s\n    got:      %s\n", invariant, strings.ReplaceAll(text, "\n", "\n              "))
-	fmt.Fprintf(&b, "    when:     %s", when)
-	if s.Scenario != "" {
-		fmt.Fprintf(&b, ", in the scenario %q", s.Scenario)
-	}
-	events := out.EventLog[max(0, len(out.EventLog)-failureLogLines):]
-	fmt.Fprintf(&b, "\n    events:   (the last ones; times in ticks)\n    %s\n", strings.Join(events, "\n    "))
-	fmt.Fprintf(&b, "    nodes:    %s\n", strings.ReplaceAll(out.State, "\n", "\n              "))
-	return b.String()
 }
 
 // replayFile implements -replay.
@@ -240,14 +213,15 @@ func (s *Simulation) replayFile(t testing.TB, file string) {
 	if err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}
-	if testing.Verbose() {
-		io.WriteString(os.Stdout, strings.Join(out.EventLog, "\n")+"\n")
+	summary := fmt.Sprintf("replay of %d decisions, %d of which no longer apply", out.Decisions, out.Skipped)
+	switch {
+	case out.Err == nil:
+		t.Logf("no invariant violated: %s", summary)
+	case s.Shrink == nil:
+		t.Fatal(strings.TrimSpace(s.failureText(out, summary) + s.saveRun(t, out)))
+	default:
+		t.Fatal(strings.TrimSpace(s.reportShrunk(t, file, string(text), summary)))
 	}
-	summary := fmt.Sprintf("replay of %d decisions of %s, %d of which no longer apply", out.Decisions, file, out.Skipped)
-	if out.Err != nil {
-		t.Fatal(strings.TrimSpace(s.failureText(out, summary) + s.saveShrunk(t, file, string(text))))
-	}
-	t.Logf("no invariant violated: %s", summary)
 }
 
 // traceOwner returns the test and the scenario to which a trace belongs, from its header.

@@ -39,10 +39,10 @@ type row struct {
 
 const (
 	clientLane = "cl"
-	maxRows    = 5000 // a browser draws that many at once
+	maxRows    = 50_000 // about 6 MB; the page folds most of them
 )
 
-// HTML returns the page. For a long run the page shows only the last events, and the states of the nodes before them.
+// HTML returns the page. For a long run the page shows only the last events, and the faults and the states of the nodes before them.
 func (t *Timeline) HTML() []byte {
 	rows := parseEvents(t.EventLog)
 	omitted := max(0, len(rows)-maxRows)
@@ -50,6 +50,8 @@ func (t *Timeline) HTML() []byte {
 	for _, r := range rows[:omitted] {
 		if r.Kind == "state" {
 			states = append(slices.DeleteFunc(states, func(s row) bool { return s.Lane == r.Lane && s.Region == r.Region }), r)
+		} else if r.Kind == "fault" {
+			states = append(states, r)
 		}
 	}
 	data, _ := json.Marshal(struct { // it can't fail, and it escapes "<", so no text ends the script
@@ -81,15 +83,15 @@ var (
 		{"receive", "request", regexp.MustCompile(`^request \[(\d+)`)},
 		{"send", "reply", regexp.MustCompile(`^(?:answers|serves) .*?request (\d+)`)},
 		{"receive", "reply", regexp.MustCompile(`^client \d+ gets the reply to request (\d+)`)},
-		{"fault", "", regexp.MustCompile(`^(?:crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`)},
+		{"fault", "", regexp.MustCompile(`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`)},
 		{"", "", regexp.MustCompile(``)},
 	}
 
 	// repeated matches redundant events: other events show the same more clearly.
-	repeated = regexp.MustCompile(`^(?:(?:answer|applied|log|start) \[|publishes |lead \d|start \d+$)`)
+	repeated = regexp.MustCompile(`^(?:(?:answer|applied|log|start|crash) \[|publishes |lead \d|start \d+$)`)
 )
 
-// parseEvents turns an event log into rows. If equal messages were sent, it links a receive to the newest send.
+// parseEvents turns an event log into rows. An event that begins with "! " is a fault. If equal messages were sent, it links a receive to the newest send.
 func parseEvents(log []string) []row {
 	var rows []row
 	links := map[string]int{}
@@ -115,6 +117,7 @@ func parseEvents(log []string) []row {
 				break
 			}
 		}
+		r.Text = strings.TrimPrefix(r.Text, "! ")
 		rows = append(rows, r)
 	}
 	return rows

@@ -134,6 +134,7 @@ func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 // mustWork ends the test unless each region has a leader and reaches all stores.
 func mustWork(c *storetest.Cluster) {
 	c.T.Helper()
+	defer c.Cite(together)()
 	for _, r := range c.Regions() {
 		i := slices.IndexFunc(c.Stores, func(s *storetest.Store) bool { return s.Leads(r.ID) })
 		c.Check(i >= 0, fmt.Sprintf("region %d has a leader", r.ID), "%s", c)

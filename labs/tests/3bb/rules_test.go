@@ -65,6 +65,7 @@ func putKeys(s *storetest.Store, keys ...string) {
 // split splits a region, and ends the test unless that succeeds. All stores have time to apply it.
 func split(leader *storetest.Store, regionID uint64, keys ...string) {
 	leader.Cluster.T.Helper()
+	defer leader.Cluster.Cite(covered)()
 	leader.Cluster.MustSucceed(leader.Split(regionID, keys...))
 	leader.Cluster.Tick(2)
 }
@@ -142,6 +143,9 @@ func format(regions []region.Region) string {
 // mustHave ends the test unless a store has published and recorded these regions.
 func mustHave(s *storetest.Store, regions string) {
 	s.Cluster.T.Helper()
+	if s.Cluster.Rule != oneWins { // that rule says which regions there are
+		defer s.Cluster.Cite(covered)()
+	}
 	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes the regions %s", s.ID, regions), "%s", published(s))
 	s.Cluster.Check(recorded(s) == regions, fmt.Sprintf("store %d records the regions %s", s.ID, regions), "%s", recorded(s))
 }
@@ -150,6 +154,7 @@ func mustHave(s *storetest.Store, regions string) {
 func mustNameAll(r *storetest.Request) {
 	c := r.Store.Cluster
 	c.T.Helper()
+	defer c.Cite(rerouted)()
 	want, got := format(c.Regions()), "no region"
 	if mismatch, ok := storetest.ErrorAs[*region.EpochNotMatchError](r); ok {
 		got = format(mismatch.Current)

@@ -4,7 +4,6 @@ package storetest
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +25,7 @@ const (
 	// FirstTerm is the term of the entry before the first one.
 	FirstTerm = 5
 
-	historySteps = 30 // printed when a test fails
-	maxRounds    = 10_000
+	maxRounds = 10_000
 )
 
 // Options describe a cluster. The zero value is three stores and one region.
@@ -212,22 +210,6 @@ func (c *Cluster) Steps() int { return len(c.steps) }
 // ForgetSteps removes all steps but the first n, so that the test can replace many small ones by a summary.
 func (c *Cluster) ForgetSteps(n int) { c.steps = c.steps[:n] }
 
-// request matches the steps with which a test begins something; the other ones follow from them.
-var request = regexp.MustCompile(`^store \d+ (receives|crashes)|^the network isolates`)
-
-// History returns the last steps, one per line. If it omits earlier steps, it lists the last three requests first.
-func (c *Cluster) History() string {
-	const requests = 3
-	n := len(c.steps)
-	if n <= historySteps {
-		return strings.Join(c.steps, "\n")
-	}
-	begun := slices.DeleteFunc(slices.Clone(c.steps), func(step string) bool { return !request.MatchString(step) })
-	begun = begun[max(0, len(begun)-requests):]
-	last := fmt.Sprintf("(the last %d of %d steps:)", historySteps, n)
-	return strings.Join(slices.Concat(begun, []string{last}, c.steps[n-historySteps:]), "\n")
-}
-
 // Fail ends the test. want says what should hold, format and args what holds instead.
 func (c *Cluster) Fail(want, format string, args ...any) {
 	c.T.Helper()
@@ -235,7 +217,16 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 	if c.Rule == nil {
 		c.T.Fatalf("expected: %s\ngot:      %s", want, got)
 	}
-	c.Rule.Broken(c.T, c.History(), want, got)
+	c.Rule.Broken(c.T, history(c.steps, want+" "+got), want, got)
+}
+
+// Cite makes failures cite a rule until the caller calls restore. A helper that many tests share names its own rule with it:
+//
+//	defer c.Cite(rule)()
+func (c *Cluster) Cite(rule Rule) (restore func()) {
+	old := c.Rule
+	c.Rule = rule
+	return func() { c.Rule = old }
 }
 
 // Check calls Fail unless ok.

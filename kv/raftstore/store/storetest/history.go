@@ -1,0 +1,82 @@
+// The steps that a failure shows.
+
+package storetest
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// How many steps of each kind a long history shows.
+const (
+	historySteps   = 30 // in all
+	historyCauses  = 6
+	historyChanges = 14
+)
+
+var (
+	// cause matches the steps with which a test begins something; the other ones follow from them.
+	cause = regexp.MustCompile(`^store \d+ (receives|crashes)|^the network`)
+	// change matches the steps that change what a check can read.
+	change     = regexp.MustCompile(`^(store \d+) (?:writes|publishes|installs|answers|stops)`)
+	storeName  = regexp.MustCompile(`store \d+`)
+	regionName = regexp.MustCompile(`region \d+`)
+)
+
+// History returns the steps that matter most, one per line.
+func (c *Cluster) History() string { return history(c.steps, "") }
+
+// history returns the steps that matter to a check with this text: the last causes, the last changes of the stores and regions that it
+// names, and the last steps of any kind. Heartbeats are omitted unless the check is about them.
+func history(all []string, check string) string {
+	heartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
+	var steps []string
+	var times []int // how often each step occurs in a row
+	for _, step := range all {
+		switch n := len(steps); {
+		case !heartbeats && strings.Contains(step, ": Heartbeat"):
+		case n > 0 && steps[n-1] == step:
+			times[n-1]++
+		default:
+			steps, times = append(steps, step), append(times, 1)
+		}
+	}
+	shown := map[int]bool{}
+	showLast := func(n int, matches func(step string) bool) {
+		for i := len(steps) - 1; i >= 0 && n > 0; i-- {
+			if !shown[i] && matches(steps[i]) {
+				shown[i] = true
+				n--
+			}
+		}
+	}
+	showLast(historyCauses, cause.MatchString)
+	showLast(historyChanges, func(step string) bool {
+		m := change.FindStringSubmatch(step)
+		return m != nil && concerns(storeName, m[1], check) && concerns(regionName, step, check)
+	})
+	showLast(historySteps-len(shown), func(string) bool { return true })
+
+	var lines []string
+	for i, step := range steps {
+		if !shown[i] {
+			continue
+		}
+		if times[i] > 1 {
+			step += fmt.Sprintf("  (%d times)", times[i])
+		}
+		if i > 0 && !shown[i-1] {
+			step = "… " + step
+		}
+		lines = append(lines, step)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// concerns reports whether a step and a check have a name in common, or one of them has none.
+func concerns(name *regexp.Regexp, step, check string) bool {
+	inStep, inCheck := name.FindAllString(step, -1), name.FindAllString(check, -1)
+	return inStep == nil || inCheck == nil || slices.ContainsFunc(inStep, func(s string) bool { return slices.Contains(inCheck, s) })
+}

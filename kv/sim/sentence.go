@@ -1,0 +1,85 @@
+// Decisions as sentences, for reports and pages.
+
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+// sentence returns what a decision does. Decision.String is the notation of traces.
+func (c *Cluster) sentence(d *Decision) string {
+	store, ticks := fmt.Sprint("store ", d.Store), fmt.Sprintf("%.3g ticks", ticks(d.For))
+	asks := "an operator asks " + store + " to "
+	switch d.Verb {
+	case VerbStart:
+		return store + " starts"
+	case VerbCrash:
+		if d.Count == 0 {
+			return store + " is killed"
+		}
+		return fmt.Sprintf("%s will crash %s effect %d of the kind %s from now on", store, d.Where, d.Count, cmp.Or(d.What, "any"))
+	case VerbStop:
+		return asks + "stop"
+	case VerbPause:
+		return store + " is paused for " + ticks
+	case VerbStall:
+		if d.What != "" {
+			return fmt.Sprintf("the loop of %s will stall for %s before its next %s", store, ticks, d.What)
+		}
+		return fmt.Sprintf("the loop of %s stalls for %s", store, ticks)
+	case VerbJump:
+		return fmt.Sprintf("the clock of %s jumps ahead by %s", store, ticks)
+	case VerbDrift:
+		return fmt.Sprintf("the clock of %s runs %s", store, d.What)
+	case VerbCall:
+		return fmt.Sprintf("client %d asks %s to %s %s (call %d)", d.Client, store, d.What, c.keyNames(d.Keys), d.Value)
+	case VerbCut:
+		return fmt.Sprintf("the network loses all messages from %s to store %d", store, d.To)
+	case VerbDelay:
+		return fmt.Sprintf("the network delays messages from %s to store %d by %s", store, d.To, ticks)
+	case VerbHeal:
+		return "the network restores all links"
+	case VerbNetwork:
+		return fmt.Sprintf("the network loses %d, duplicates %d and delays %d of 1000 messages", d.Keys[0], d.Keys[1], d.Keys[2])
+	case VerbDisk:
+		return fmt.Sprintf("the %s disk of %s is %s", d.What, store, d.Where)
+	case VerbFlip:
+		return fmt.Sprintf("a bit flips on the %s disk of %s", d.What, store)
+	case VerbTransferLeader:
+		return fmt.Sprintf("%shand region %d to store %d", asks, d.Region, d.To)
+	case VerbChangePeer:
+		what := map[string]string{"add": "add voter", "learner": "add learner", "remove": "remove peer"}[d.What]
+		return fmt.Sprintf("%s%s %d of region %d on store %d", asks, what, d.Value, d.Region, d.To)
+	case VerbReplaceVoter:
+		return fmt.Sprintf("%sreplace region %d's voter on store %d by the learner on store %d", asks, d.Region, d.Value, d.To)
+	case VerbCheck:
+		return fmt.Sprintf("%scompare the replicas of region %d", asks, d.Region)
+	case VerbSplit:
+		return fmt.Sprintf("%ssplit region %d at %s", asks, d.Region, c.keyNames(d.Keys))
+	case VerbMerge:
+		return fmt.Sprintf("%smerge region %d into region %d", asks, d.Region, d.Value)
+	case VerbForge:
+		return fmt.Sprintf("%s gets its last message again, with a wrong %s", store, d.What)
+	case VerbHold:
+		if d.Region != 0 {
+			return fmt.Sprintf("the %s of region %d to %s wait for %s", d.What, d.Region, store, ticks)
+		}
+		return fmt.Sprintf("the %s of %s wait for %s", d.What, store, ticks)
+	case VerbLiveness:
+		if len(d.Keys) > 0 {
+			return "the faults end, but these stores stay down: " + joinKeys(d.Keys)
+		}
+		return "the faults end"
+	}
+	return d.String()
+}
+
+func (c *Cluster) keyNames(keys []int) string {
+	var names []string
+	for _, key := range keys {
+		names = append(names, c.keyName(key))
+	}
+	return strings.Join(names, ", ")
+}

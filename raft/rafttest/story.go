@@ -1,0 +1,212 @@
+package rafttest
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The report about a failed run fits one screen. The whole event log is in its trace.
+
+// The lengths of the parts of a report, in lines. With the files and commands below them, a report has at most 60.
+const (
+	failureLines = 5
+	storyLines   = 22
+	eventLines   = 12
+	stateLines   = 6
+	lineRunes    = 160
+)
+
+// failureText returns the report about a run that violated an invariant.
+func (s *Simulation) failureText(out Outcome, when string) string {
+	invariant, text := "failed", out.Err.Error()
+	if f, ok := out.Err.(Failure); ok {
+		invariant, text = f.Invariant, f.Text
+	}
+	if rule := cmp.Or(s.Rules[invariant], s.Rules[""]); rule != "" {
+		invariant, text = rule, out.Err.Error()
+	}
+	if s.Scenario != "" {
+		when += fmt.Sprintf(", in the scenario %q", s.Scenario)
+	}
+	region := ""
+	if m := regionID.FindStringSubmatch(text); m != nil {
+		region = m[1]
+	}
+	story := tell(out.Causes, parseEvents(out.EventLog), region)
+	events := lastEvents(out.EventLog, region, storeID.FindString(text), eventLines+storyLines-len(story))
+	return invariant + "\n" + part("got:", first(strings.Split(text, "\n"), failureLines)) + part("when:", []string{when + "; times are in ticks"}) +
+		part("story:", story) + part("at last:", events) + part("nodes:", first(statesOf(out.State, region), stateLines))
+}
+
+// part returns lines under a label; "" if there are none.
+func part(label string, lines []string) (text string) {
+	for _, line := range lines {
+		text += fmt.Sprintf("    %-9s %s\n", label, line)
+		label = ""
+	}
+	return text
+}
+
+// first returns at most n lines.
+func first(lines []string, n int) []string {
+	if len(lines) <= n {
+		return lines
+	}
+	return append(lines[:n-1:n-1], fmt.Sprintf("(%d more lines are in the trace)", len(lines)-n+1))
+}
+
+var (
+	storeID = regexp.MustCompile(`\bstore \d+`)
+	// milestone matches the events that belong to the story of a run.
+	milestone = regexp.MustCompile(`^(?:crashes|starts again|creates region|installs |client \d+ ends)`)
+	leads     = regexp.MustCompile(`\bis [Ll]eader t(\d+)`)
+)
+
+// tell merges the causes of a run with its milestones. If they are too many, it prefers those that aren't about clients or other regions,
+// and then the latest.
+func tell(causes []string, rows []row, region string) []string {
+	type line struct {
+		at   float64
+		text string
+		rank int
+	}
+	var lines []line
+	add := func(at, text string) {
+		l := line{text: text}
+		l.at, _ = strconv.ParseFloat(at, 64)
+		if m := regionID.FindStringSubmatch(text); m != nil && region != "" && !strings.Contains(text+" ", "region "+region+" ") &&
+			!strings.Contains(text, " split region") {
+			l.rank = 2
+		} else if strings.Contains(text, "client ") {
+			l.rank = 1
+		}
+		if !slices.ContainsFunc(lines, func(o line) bool { return o.text == text && strings.Contains(text, " leads ") }) {
+			lines = append(lines, l)
+		}
+	}
+	for _, cause := range causes {
+		at, text, _ := strings.Cut(cause, " ")
+		add(at, text)
+	}
+	for _, r := range rows {
+		who := strings.NewReplacer("s", "store ", "n", "node ").Replace(r.Lane)
+		switch m := leads.FindStringSubmatch(r.Text); {
+		case m != nil && r.Region != "":
+			add(r.At, fmt.Sprintf("%s leads region %s in term %s", who, r.Region, m[1]))
+		case m != nil:
+			add(r.At, fmt.Sprintf("%s leads in term %s", who, m[1]))
+		case !milestone.MatchString(r.Text):
+		case r.Lane == clientLane:
+			add(r.At, r.Text)
+		default:
+			add(r.At, who+" "+r.Text)
+		}
+	}
+	byTime := func(a, b line) int { return cmp.Compare(a.at, b.at) }
+	slices.SortStableFunc(lines, byTime)
+	var story []string
+	if more := len(lines) - storyLines; more > 0 {
+		ranked := slices.Clone(lines)
+		slices.SortStableFunc(ranked, func(a, b line) int { return b.rank - a.rank })
+		lines = slices.DeleteFunc(lines, func(l line) bool { return slices.Contains(ranked[:more+1], l) })
+		story = append(story, fmt.Sprintf("(%d more steps are in the trace)", more+1))
+	}
+	for _, l := range lines {
+		story = append(story, clip(fmt.Sprintf("%7.2f  %s", l.at, l.text)))
+	}
+	return story
+}
+
+// lastEvents returns the last n events. It omits heartbeats, and the events of other regions and stores if the failure names one.
+func lastEvents(log []string, region, store string, n int) (events []string) {
+	for _, line := range slices.Backward(log) {
+		if m := eventLine.FindStringSubmatch(line); m != nil && len(events) > 0 {
+			id := regionID.FindStringSubmatch(m[3])
+			otherRegion := id != nil && region != "" && id[1] != region
+			otherStore := store != "" && strings.HasPrefix(m[2], "s") && "store "+m[2][1:] != store
+			if otherRegion || otherStore || repeated.MatchString(m[3]) || strings.Contains(m[3], " Heartbeat") {
+				continue
+			}
+		}
+		if events = append(events, clip(line)); len(events) == n {
+			break
+		}
+	}
+	slices.Reverse(events)
+	return events
+}
+
+// statesOf returns the lines of a state. If the failure names a region, a store's line has only that region.
+func statesOf(state, region string) (lines []string) {
+	for line := range strings.Lines(state) {
+		line = strings.TrimRight(line, "\n")
+		switch {
+		case region == "" || lines == nil || !strings.HasPrefix(line, "  region "):
+			lines = append(lines, line)
+		case strings.HasPrefix(line, "  region "+region+":"):
+			lines[len(lines)-1] += ";" + line[1:]
+		}
+	}
+	return lines
+}
+
+func clip(line string) string {
+	line, _, _ = strings.Cut(line, "\n")
+	if runes := []rune(line); len(runes) > lineRunes {
+		return string(runes[:lineRunes-1]) + "…"
+	}
+	return line
+}
+
+// causes returns the faults and client calls among the decisions: each a time and a sentence.
+func causes(list []Decision) (lines []string) {
+	for _, d := range list {
+		if isCause(d) {
+			lines = append(lines, fmt.Sprintf("%.2f %s", float64(d.At)/tickMicros, d.sentence()))
+		}
+	}
+	return lines
+}
+
+// sentence returns what a fault or a client's call does.
+func (d *Decision) sentence() string {
+	node := fmt.Sprint("node ", d.Node)
+	if d.Verb == VerbDeliver {
+		node = fmt.Sprint("node ", d.To)
+	}
+	if d.Crash != nil {
+		during, torn := "", ""
+		if d.Verb != VerbCrash {
+			during = fmt.Sprintf(" in the middle of %q", d.head())
+		}
+		if d.Crash.Torn {
+			torn = ", and a part of the next"
+		}
+		return fmt.Sprintf("%s is killed%s; its disk keeps %d unsynced writes%s", node, during, d.Crash.Keep, torn)
+	}
+	switch d.Verb {
+	case VerbDrop:
+		return fmt.Sprintf("the network loses a message %v from %s to node %d", d.Type, node, d.To)
+	case VerbDuplicate:
+		return fmt.Sprintf("the network duplicates a message %v from %s to node %d", d.Type, node, d.To)
+	case VerbCut:
+		return fmt.Sprintf("the network cuts the link from %s to node %d", node, d.To)
+	case VerbPropose:
+		return fmt.Sprintf("a client proposes %d commands at %s", d.Count, node)
+	case VerbRead:
+		return "a client reads at " + node
+	case VerbTransfer:
+		return fmt.Sprintf("an operator asks %s to hand leadership to node %d", node, d.To)
+	case VerbChange:
+		return fmt.Sprintf("an operator asks %s for the membership change %s", node, formatSigns(d.Change))
+	case VerbFlush:
+		return fmt.Sprintf("%s compacts its log, and keeps %d entries", node, d.Count)
+	case VerbUnreachable:
+		return fmt.Sprintf("%s learns that node %d is unreachable", node, d.To)
+	}
+	return d.String()
+}
