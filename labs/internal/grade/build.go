@@ -63,7 +63,7 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
-	if message := forbiddenCode(opts.Root, slices.Concat(course.Stages(), opts.Stages)); message != "" {
+	if message := forbiddenCode(opts.Root, slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})); message != "" {
 		return nil, message, nil
 	}
 	if s.NeedsC || opts.Race {
