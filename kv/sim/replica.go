@@ -412,7 +412,7 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 			return q.durable.last.Term >= e.Term
 		}
 		term, err := q.p.raftLog.Term(q.id, e.Index)
-		return err == raft.ErrCompacted || err != nil && q.p.corrupted || err == nil && term == e.Term
+		return errors.Is(err, raft.ErrCompacted) || err != nil && q.p.corrupted || err == nil && term == e.Term
 	}
 	if !r.hasQuorum(state, hasEntry) {
 		r.fail("durable-quorum", "applied entry %d of term %d, which no majority of %v has", e.Index, e.Term, state.region.Peers)

@@ -4,6 +4,7 @@ package routing
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"sort"
 
@@ -123,22 +124,27 @@ func (c *Cache) Correct(at Location, err error) {
 	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer {
 		c.entries[i].failures = 0
 	}
-	switch e := err.(type) {
-	case *region.NotLeaderError:
+	if e, ok := errors.AsType[*region.NotLeaderError](err); ok {
 		if e.Leader == (region.Peer{}) {
 			c.MarkUnreachable(at) // the next peer may know the leader
 		} else {
 			c.SetLeader(at.Region, e.Leader)
 		}
-	case *region.EpochNotMatchError:
+	} else if e, ok := errors.AsType[*region.EpochNotMatchError](err); ok {
 		c.SetOutdated(at.Region, true)
 		for _, r := range e.Current {
 			leader, _ := r.PeerOn(at.Peer.StoreID) // it probably leads, since it led the region before
 			c.Insert(r, leader)
 		}
-	case *region.NotFoundError, *region.KeyNotInRegionError, *region.PeerNotMatchError, *region.StoreNotMatchError:
+	} else if is[*region.NotFoundError](err) || is[*region.KeyNotInRegionError](err) || is[*region.PeerNotMatchError](err) ||
+		is[*region.StoreNotMatchError](err) {
 		c.SetOutdated(at.Region, true)
 	}
+}
+
+func is[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
 }
 
 // index returns the position of r, if the cache has it with the same epoch.
