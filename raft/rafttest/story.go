@@ -127,7 +127,7 @@ func lastEvents(log []string, region, store string, n int) (events []string) {
 		if m := eventLine.FindStringSubmatch(line); m != nil && len(events) > 0 {
 			id := regionID.FindStringSubmatch(m[3])
 			otherRegion := id != nil && region != "" && id[1] != region
-			otherStore := store != "" && strings.HasPrefix(m[2], "s") && "store "+m[2][1:] != store
+			otherStore := store != "" && (strings.HasPrefix(m[3], "client ") || m[2] != "" && "store "+m[2][1:] != store)
 			if otherRegion || otherStore || repeated.MatchString(m[3]) || strings.Contains(m[3], " Heartbeat") {
 				continue
 			}
