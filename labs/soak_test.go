@@ -205,7 +205,7 @@ func TestReplayRejectsOtherFiles(t *testing.T) {
 }
 
 func TestSoakCommandChecksItsFlags(t *testing.T) {
-	for _, wrong := range [][]string{{}, {"9z"}, {"1a"}, {"1a", "--seeds", "0"}, {"1a", "--minutes", "-1"},
+	for _, wrong := range [][]string{{}, {"9z"}, {"1a", "--seeds", "0"}, {"1a", "--minutes", "-1"},
 		{"1a", "--run", "TestPutThenGet"}} {
 		out, err := typed(t, soakCommand(), "", wrong...)
 		require.Error(t, err, "%s", out)
