@@ -4,7 +4,9 @@
 package stage3bb_test
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -51,7 +53,56 @@ var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest.Cluster {
 	t.Helper()
 	o.Rule = rule
-	return storetest.New(t, o)
+	c := storetest.New(t, o)
+	c.Diagnose = func() { diagnose(c, uint64(max(o.Regions, 1))) }
+	return c
+}
+
+// diagnose checks the rules on which all others depend, after a test has failed. The regions up to lastBootstrapped are not from a split.
+func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
+	c.T.Helper()
+	defer c.Cite(c.Rule)()
+	for _, s := range c.Stores {
+		if !s.Running() {
+			continue
+		}
+		var records, views []region.Region
+		for _, id := range slices.Sorted(maps.Keys(s.Views)) {
+			v, rec := s.Views[id], record(s, id)
+			if v.Removed || len(v.Region.Peers) == 0 {
+				continue
+			}
+			c.Rule = newer
+			c.Check(id <= lastBootstrapped || v.Region.Epoch.Version > 1, fmt.Sprintf("region %d has a Version above 1 on store %d", id, s.ID),
+				"epoch %v", v.Region.Epoch)
+			if views = append(views, v.Region); len(rec.Region.Peers) == 0 {
+				continue
+			}
+			records = append(records, rec.Region)
+			c.Rule = sameStores
+			c.Check(slices.ContainsFunc(rec.Region.Peers, func(p region.Peer) bool { return slices.Contains(rec.ConfState.Voters, p.ID) }),
+				fmt.Sprintf("the voters of region %d on store %d are its peers %v", id, s.ID, rec.Region.Peers), "%v", rec.ConfState.Voters)
+		}
+		c.Rule = covered
+		c.Check(partitions(views), fmt.Sprintf("store %d publishes each key in one region", s.ID), "%s", format(views))
+		c.Check(partitions(records), fmt.Sprintf("store %d records each key in one region", s.ID), "%s", format(records))
+	}
+}
+
+// partitions reports whether each key is in exactly one of a store's regions. After a change of the peers, a store may lack some.
+func partitions(regions []region.Region) bool {
+	slices.SortFunc(regions, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
+	var end []byte
+	for i, r := range regions {
+		if r.Epoch.ConfVer > 1 {
+			return true
+		}
+		if !bytes.Equal(r.Range.Start, end) || i > 0 && len(end) == 0 {
+			return false
+		}
+		end = r.Range.End
+	}
+	return len(end) == 0
 }
 
 // putKeys puts the given keys, each with the value 1.

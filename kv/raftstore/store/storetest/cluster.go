@@ -60,6 +60,10 @@ type Cluster struct {
 	// Before is called before each effect is carried out, and After afterwards. Both may crash the store; both may be nil.
 	Before, After func(s *Store, e store.Effect)
 
+	// Diagnose is called when a check fails under a Rule; it may be nil. It may end the test with a more basic rule that is broken too, so
+	// that all tests cite the same rule for one mistake.
+	Diagnose func()
+
 	ChunkBytes int // of snapshot streams; 0 is the default of package snapshot
 
 	options  Options
@@ -216,6 +220,12 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 	got := fmt.Sprintf(format, args...)
 	if c.Rule == nil {
 		c.T.Fatalf("expected: %s\ngot:      %s", want, got)
+	}
+	if diagnose := c.Diagnose; diagnose != nil {
+		c.Diagnose = nil
+		c.Logf("the test fails: expected %s; got %s", want, got)
+		diagnose()
+		c.ForgetSteps(max(0, c.Steps()-1))
 	}
 	c.Rule.Broken(c.T, history(c.steps, want+" "+got), want, got)
 }
