@@ -300,12 +300,14 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 }
 
 // loseCalls makes some unary calls to stores fail as if their connection had broken. The store has executed such a request already,
-// or it does so up to five seconds later, when the client has long sent other requests.
+// or it does so up to five seconds later, when the client has long sent other requests. Faults come in clusters, so the next
+// read of that store often fails, too.
 func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 	random := s.newRandom()
 	return func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		s.mu.Lock()
 		lost, late, delay := random.IntN(100) < percent, random.IntN(3) == 0, randomTime(random, 5*time.Second)
+		readFails := random.IntN(3) == 0
 		s.mu.Unlock()
 		if !lost || !strings.HasPrefix(method, "/tikvpb.") {
 			return send(ctx, method, req, res, conn, opts...)
@@ -315,6 +317,11 @@ func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 			time.AfterFunc(delay, func() { _ = send(s.ctx, method, req, res, conn) })
 		} else {
 			_ = send(ctx, method, req, res, conn)
+		}
+		for _, m := range s.machines {
+			if store := m.store(); readFails && store != nil && strings.HasSuffix(conn.Target(), m.cfg.Addr) {
+				assert.NoError(s.t, store.failPoints.Enable(beforeRead, "1*fail"))
+			}
 		}
 		for _, o := range opts {
 			if to, ok := o.(grpc.PeerCallOption); ok {

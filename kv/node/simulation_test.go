@@ -89,6 +89,11 @@ func (s *simulation) run() {
 	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })
 	actors.Wait()
 	time.Sleep(time.Until(faults.end))
+	for _, m := range s.machines {
+		if store := m.store(); store != nil {
+			store.failPoints.Clear()
+		}
+	}
 	s.log.Info("the faults have ended")
 	s.checkRecovery(random)
 }
