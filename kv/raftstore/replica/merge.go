@@ -16,6 +16,8 @@
 //     pending reads when it applies it. The target can't have the keys before that.
 //   - A store lacks entries of the source when the target needs its data, and the other stores have deleted the source's log by then.
 //     So PrepareMerge is proposed only if all peers have the leader's whole log. They may never get PrepareMerge itself.
+//   - The store of the target's leader never learns of the merge, because the source's leader has compacted PrepareMerge, and a
+//     snapshot can't carry the merge state. So a frozen region proposes no compaction.
 //   - The source is rolled back although the target has merged it, or will. A store that got a snapshot of the target sees a
 //     newer epoch, but not what changed it. So each region names the regions most recently merged into it (region.Region.Merged).
 //     If the source is not among them, and the epoch is newer, then CommitMerge can never be applied.

@@ -169,7 +169,9 @@ func (r *Replica) Initialized() bool { return len(r.region.Peers) > 0 }
 func (r *Replica) Tick(at time.Duration) {
 	r.tickedAt = at
 	r.node.Tick()
-	r.tickCompaction()
+	if r.merge.source == nil { // a frozen region sends no snapshot, so a peer that lacks PrepareMerge needs the log
+		r.tickCompaction()
+	}
 	r.tickRemoval()
 	r.tickSilence()
 	r.tickFollowers()

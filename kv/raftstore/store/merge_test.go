@@ -34,6 +34,30 @@ func dropTarget(m *replica.Message) storetest.Delivery {
 	return storetest.Deliver
 }
 
+// Only the source's peer on the store of the target's leader can get the merge committed, and no snapshot can tell it so.
+func TestFrozenRegionKeepsItsLog(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{Config: func(cfg *store.Config) {
+		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 2, 1
+	}})
+	c.MustSucceed(leader.TransferLeader(c.Store(3), 2))
+	c.Tick(1)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.To.StoreID == 3 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	merge := leader.Merge(1, 2)
+	for range 3 {
+		leader.Put("a", "behind PrepareMerge")
+	}
+	c.Run()
+	c.Tick(5)
+	c.Heal()
+	c.Tick(5)
+	assert.True(t, merge.OK(), "%v", merge)
+}
+
 func TestMergeIntoUnknownRegionIsRefused(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
 	merge := leader.Merge(1, 9)
