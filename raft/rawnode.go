@@ -52,7 +52,9 @@ func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 
 // ApplyConfChange puts a configuration change into effect. Call it while applying the committed entry that holds the
 // change (DecodeConfChange), before Advance. It returns the new configuration, which the application stores with the
-// applied index. With ErrBadConfChange the configuration is unchanged, here and on every other node.
+// applied index. With ErrBadConfChange the configuration is unchanged, here and on every other node. Apply the changes
+// that a Ready has returned before stepping a MsgSnap, or drop them if the node takes the snapshot: it has the snapshot's
+// configuration at once.
 func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 	err := rn.r.applyConfChange(cc)
 	return rn.r.members.confState(), err

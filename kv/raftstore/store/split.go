@@ -65,8 +65,12 @@ func (s *Store) addCreated(w *replica.Work) error {
 			s.rangeChanged(parent.Region().Range)
 		}
 		start := replica.InitialPosition
-		w.Views = append(w.Views, replica.View{Region: c.Record.Region, Peer: c.Record.Peer, Term: max(start.Term, term),
-			Applied: start, Truncated: start, Last: start.Index})
+		view := replica.View{Region: c.Record.Region, Peer: c.Record.Peer, Term: max(start.Term, term),
+			Applied: start, Truncated: start, Last: start.Index}
+		if view.Learners = c.Record.ConfState.Learners; len(c.Record.ConfState.VotersOutgoing) > 0 {
+			view.Joint = &c.Record.ConfState
+		}
+		w.Views = append(w.Views, view)
 	}
 	return nil
 }
