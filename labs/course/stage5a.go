@@ -35,7 +35,7 @@ var stage5a = Stage{
 		"inflights.full": `return w.count > 0`,
 	},
 	Tests: []Test{
-		{Name: "TestSingleProposalDoesNotWait", Points: 3},
+		{Name: "TestSingleProposalDoesNotWait", Points: 2},
 		{Name: "TestEagerAppendSendsFirstProposalAlone", Points: 2},
 		{Name: "TestForwardedProposalsKeepTheirOrder", Points: 2},
 		{Name: "TestForwardedProposalsKeepTheirType", Points: 2},
@@ -56,7 +56,8 @@ var stage5a = Stage{
 			Except: "TestLeaderReplicatesProposals TestStaleResponsesDoNotLowerMatch TestAppendSizeIsBounded " +
 				"TestInflightAppendsAreBounded"},
 		{Name: "TestStage2ac", Points: 5, Repeats: "2ac"},
-		{Name: "TestPipelineUnderFaults", Points: 5, Seeded: true},
+		{Name: "TestGeneratedCalls", Points: 4, Seeded: true},
+		{Name: "TestPipelineUnderFaults", Points: 2, Seeded: true},
 		{Name: "TestBudgetOfOneProposal", Points: 9, Budget: true},
 		{Name: "TestBudgetOfForwardedProposals", Points: 9, Budget: true},
 		{Name: "TestBudgetOfAcks", Points: 8, Budget: true},

@@ -48,6 +48,30 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 	}
 }
 
+// Cases returns n, or a fifth of it under go test -short. The grader runs all n.
+func Cases(n int) int {
+	if testing.Short() {
+		return n / 5
+	}
+	return n
+}
+
+// Cite fails a check that several stages share. ids lists the rules that demand it, such as "2aa.2 2ac.5". The failure names the
+// first one that is among the stage's rules. If there is none, it names the stage's last rule, and a note has the others.
+func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
+	t.Helper()
+	for id := range strings.FieldsSeq(ids) {
+		if i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == "INV-"+id }); i >= 0 {
+			rules[i].Broken(t, did, want, got)
+		}
+	}
+	note := ""
+	if ids != "" {
+		note = "other handouts state this as INV-" + strings.ReplaceAll(ids, " ", ", INV-")
+	}
+	rules[len(rules)-1].Broken(t, did, want, got, note)
+}
+
 // report cuts the middle out of a long failure, and adds the replay command.
 func report(failure string, t testing.TB, stage string, seed uint64) string {
 	lines := strings.Split(strings.TrimSpace(failure), "\n")

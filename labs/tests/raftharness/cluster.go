@@ -15,7 +15,7 @@ import (
 
 // Cluster is the state of one test: its nodes, the network between them, and its steps.
 type Cluster struct {
-	T     *testing.T
+	T     testing.TB
 	Rule  explain.Rule // the rule that a failure reports
 	Steps []string     // the steps of the test, for the report
 	Note  string       // ends the report, for example a replay command; may be empty
@@ -37,7 +37,7 @@ type Cluster struct {
 }
 
 // New returns an empty cluster. The options apply to every node that it starts.
-func New(t *testing.T, rule explain.Rule, options ...Option) *Cluster {
+func New(t testing.TB, rule explain.Rule, options ...Option) *Cluster {
 	return &Cluster{T: t, Rule: rule, options: options}
 }
 

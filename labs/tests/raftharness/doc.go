@@ -22,5 +22,6 @@
 //		c.Broken("a response to node 2", raftharness.FormatMessages(ms))
 //	}
 //
-// Random faults belong to package rafttest.
+// [Script.Run] is the generated test of a stage: short random scripts, in which every call of a node is compared with a model of
+// the contracts. Long runs with random faults and delays belong to package rafttest.
 package raftharness

@@ -36,6 +36,7 @@ type Options struct {
 	CacheBytes uint64                  // of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk
 	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
 	Rule       Rule                    // what the test checks; may be nil
+	Quiet      bool                    // no steps are recorded, which makes the cluster faster
 }
 
 // Rule formats the failures of a graded test.
@@ -71,6 +72,7 @@ type Cluster struct {
 	steps    []string
 	isolated []uint64
 	requests map[uint64]*Request
+	files    int // that ReceiveSnapshot has written
 }
 
 // New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores stores.
@@ -205,8 +207,20 @@ func (c *Cluster) RegionOf(key string) uint64 {
 
 // Logf records a step of the test.
 func (c *Cluster) Logf(format string, args ...any) {
-	c.steps = append(c.steps, fmt.Sprintf(format, args...))
+	if !c.options.Quiet {
+		c.steps = append(c.steps, fmt.Sprintf(format, args...))
+	}
 }
+
+// log is Logf for frequent steps, which a quiet cluster doesn't even format.
+func (c *Cluster) log(step func() string) {
+	if !c.options.Quiet {
+		c.steps = append(c.steps, step())
+	}
+}
+
+// Recorded returns all recorded steps.
+func (c *Cluster) Recorded() []string { return slices.Clone(c.steps) }
 
 // Steps returns the number of recorded steps.
 func (c *Cluster) Steps() int { return len(c.steps) }

@@ -19,7 +19,7 @@ func (s *Store) carryOut(e store.Effect) error {
 	case store.Publish:
 		for _, v := range e.Views {
 			s.Views[v.Region.ID] = v
-			s.Cluster.Logf("store %d publishes %s", s.ID, formatView(&v))
+			s.Cluster.log(func() string { return fmt.Sprintf("store %d publishes %s", s.ID, formatView(&v)) })
 		}
 	case store.Send:
 		for i := range e.Messages {
@@ -28,7 +28,7 @@ func (s *Store) carryOut(e store.Effect) error {
 	case store.WriteLog:
 		return s.writeLog(e)
 	case store.WriteData:
-		s.Cluster.Logf("store %d writes data, unsynced: %s", s.ID, FormatBatch(e.Batch))
+		s.Cluster.log(func() string { return fmt.Sprintf("store %d writes data, unsynced: %s", s.ID, FormatBatch(e.Batch)) })
 		return s.Data.Write(e.Batch, engine.Buffered)
 	case store.Answer:
 		for i := range e.Answers {
@@ -46,6 +46,9 @@ func (s *Store) carryOut(e store.Effect) error {
 }
 
 func (s *Store) writeLog(e store.WriteLog) error {
+	if s.Cluster.options.Quiet {
+		return s.Log.Write(e.Batch, e.Durability)
+	}
 	before := s.logStates()
 	if err := s.Log.Write(e.Batch, e.Durability); err != nil {
 		return err

@@ -197,7 +197,8 @@ func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 	snap, err := e.Snapshot()
 	s.Cluster.Must("taking a snapshot", err)
 	defer snap.Close()
-	name := fmt.Sprint("test-", s.Cluster.Steps())
+	s.Cluster.files++
+	name := fmt.Sprint("test-", s.Cluster.files)
 	file, err := s.Snapshots.Create(name)
 	s.Cluster.Must("creating the snapshot file", err)
 	for source := snapshot.NewSource(snap, h, 0); ; {

@@ -69,7 +69,7 @@ func (c *Cluster) send(m replica.Message) {
 		note = "  (held)"
 		c.Held = append(c.Held, m)
 	}
-	c.Logf("%s%s", FormatMessage(&m), note)
+	c.log(func() string { return FormatMessage(&m) + note })
 	if delivery == Deliver || delivery == Duplicate {
 		c.Deliver(m)
 	}

@@ -83,7 +83,7 @@ func (s *Store) TryStart() error {
 		s.DataDisk.Crash(KeepAll)
 		return err
 	}
-	s.Cluster.Logf("store %d starts: %s", s.ID, s.describeDisks())
+	s.Cluster.log(func() string { return fmt.Sprintf("store %d starts: %s", s.ID, s.describeDisks()) })
 	return nil
 }
 

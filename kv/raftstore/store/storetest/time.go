@@ -32,7 +32,7 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 		steps := c.Steps()
 		for _, s := range c.Stores {
 			if len(stores) == 0 || slices.Contains(stores, s) {
-				s.clock += TickInterval
+				s.Tick()
 			}
 		}
 		c.Run()
@@ -58,6 +58,9 @@ func (c *Cluster) logTick(stores []*Store) {
 	}
 	c.Logf("1 tick%s", where)
 }
+
+// Tick lets one tick pass on the store's clock. Its next turn handles the tick.
+func (s *Store) Tick() { s.clock += TickInterval }
 
 // Clock returns the time since the store's start.
 func (s *Store) Clock() time.Duration { return s.clock }

@@ -1,0 +1,20 @@
+// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+
+package stage2aa_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	h "tinykv/labs/tests/raftharness"
+)
+
+// Elections among late and repeated messages, restarts and slow disks.
+func TestGeneratedCalls(t *testing.T) {
+	h.Script{
+		Stage: "2aa",
+		Rules: []explain.Rule{terms, oneVote, upToDate, majority, oneLeader, timeouts, campaigns, preVote, stickiness, stepDown,
+			newLeader, onlyVoters, liveness},
+		Events: []h.Event{h.SlowDisk, h.Transfer},
+	}.Run(t)
+}

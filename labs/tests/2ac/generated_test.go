@@ -1,0 +1,21 @@
+// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+
+package stage2ac_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	h "tinykv/labs/tests/raftharness"
+)
+
+// Inputs between Ready and Advance, writes that end late, old reports, and restarts.
+func TestGeneratedCalls(t *testing.T) {
+	h.Script{
+		Stage: "2ac", Spares: 1,
+		Rules: []explain.Rule{asksOnly, once, hardState, mustSync, promises, inOrder, durable, immutable, restart, storageErrors,
+			continues, together},
+		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure, h.Compact,
+			h.Transfer, h.Read},
+	}.Run(t)
+}

@@ -1,0 +1,19 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage2ba_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Crashes between any two effects, with voters, learners and snapshots.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage:  "2ba",
+		Rules:  []explain.Rule{replaced, memory, promises, restarts, counted, ordered, concluded, addressed, together},
+		Events: []m.Event{m.Write, m.Transfer, m.ChangePeer, m.ReplacePeer, m.Snapshot, m.Split, m.Read},
+	}.Run(t)
+}

@@ -1,0 +1,19 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage2bc_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Reads and leases while leaders change, stores stand still, and regions split.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage:  "2bc",
+		Rules:  []explain.Rule{newest, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, linearizable},
+		Events: []m.Event{m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot},
+	}.Run(t)
+}

@@ -1,0 +1,20 @@
+// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+
+package stage3ab_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	h "tinykv/labs/tests/raftharness"
+)
+
+// Simple, joint and impossible changes, during elections, transfers and reads.
+func TestGeneratedCalls(t *testing.T) {
+	h.Script{
+		Stage: "3ab", Spares: 1, Leases: true,
+		Rules: []explain.Rule{arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety},
+		Events: []h.Event{h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.SlowDisk,
+			h.SlowDisk, h.Transfer, h.Read, h.Compact},
+	}.Run(t)
+}

@@ -1,0 +1,21 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage3ba_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Peers that come and go on the same stores, with stale changes and late messages.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "3ba",
+		Rules: []explain.Rule{possible, sameEverywhere, oneWins, created, neverReturns, nothingLeft, logGoesLast, answered,
+			silentLearns, together},
+		Events: []m.Event{m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.ReplacePeer,
+			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split},
+	}.Run(t)
+}

@@ -1,0 +1,20 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage3bb_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Splits that race with requests, membership changes, snapshots and crashes.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "3bb",
+		Rules: []explain.Rule{possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together},
+		Events: []m.Event{m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
+			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages},
+	}.Run(t)
+}

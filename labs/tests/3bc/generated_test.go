@@ -1,0 +1,20 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage3bc_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Merges that race with requests, splits, membership changes, snapshots and crashes.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "3bc",
+		Rules: []explain.Rule{possible, frozen, leaseEnds, stale, covered, atomic, decided, ends, together},
+		Events: []m.Event{m.Merge, m.Merge, m.Merge, m.Merge, m.Merge, m.Split, m.Split, m.ChangePeer, m.Transfer, m.CatchUp,
+			m.Repeat, m.Snapshot, m.Slow, m.Read},
+	}.Run(t)
+}

@@ -1,0 +1,19 @@
+// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+
+package stage5a_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	h "tinykv/labs/tests/raftharness"
+)
+
+// Batches and windows among lost, late and repeated messages.
+func TestGeneratedCalls(t *testing.T) {
+	h.Script{
+		Stage: "5a", Spares: 1,
+		Rules:  []explain.Rule{noDelay, forwards, acks, window, recovers, safety},
+		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Reconfigure, h.Read},
+	}.Run(t)
+}

@@ -1,0 +1,30 @@
+// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+
+package stage5c_test
+
+import (
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	h "tinykv/labs/tests/raftharness"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Read indexes on all nodes, among late responses, restarts and new leaders.
+func TestGeneratedCalls(t *testing.T) {
+	h.Script{
+		Stage: "5c", Spares: 1, Leases: true,
+		Rules:  []explain.Rule{oneAnswer, later, fresh},
+		Events: []h.Event{h.Read, h.Read, h.Read, h.Read, h.Read, h.Read, h.SlowDisk, h.Transfer, h.Reconfigure},
+	}.Run(t)
+}
+
+// Reads on all replicas, while leaders change and entries wait to be applied.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "5c",
+		Rules: []explain.Rule{oneAnswer, refusals, lease, fresh},
+		Events: []m.Event{m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.Write, m.Read, m.Slow,
+			m.Slow, m.Transfer, m.Snapshot, m.ChangePeer, m.Split},
+	}.Run(t)
+}

@@ -1,0 +1,22 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage5d_test
+
+import (
+	"testing"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Jobs that end late, while regions split, merge, move and get snapshots.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "5d",
+		Rules: []explain.Rule{written, ordered, reported, exclusive, together},
+		Events: []m.Event{m.Write, m.Write, m.Slow, m.Slow, m.Slow, m.Merge, m.Merge, m.Split, m.ReplacePeer, m.Snapshot,
+			m.Snapshot, m.Read, m.ReplicaRead, m.Report},
+		Config: func(cfg *store.Config) { cfg.AsyncApply = true },
+	}.Run(t)
+}

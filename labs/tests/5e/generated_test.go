@@ -1,0 +1,22 @@
+// Generated scripts. Each effect of a store is compared with a model of the committed logs.
+
+package stage5e_test
+
+import (
+	"testing"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/labs/tests/explain"
+	m "tinykv/labs/tests/storemodel"
+)
+
+// Regions on different stores that hibernate and wake up.
+func TestGeneratedEffects(t *testing.T) {
+	m.Script{
+		Stage: "5e",
+		Rules: []explain.Rule{onlyIdle, members, unfinished, wakes, clock, failover, safety},
+		Events: []m.Event{m.Idle, m.Idle, m.Idle, m.Idle, m.Read, m.ReplicaRead, m.Transfer, m.Transfer, m.ChangePeer,
+			m.ChangePeer, m.Split, m.Merge, m.Slow},
+		Config: func(cfg *store.Config) { cfg.HibernateTicks = 4 },
+	}.Run(t)
+}

@@ -1,0 +1,90 @@
+// The model of configurations, as sets of node ids.
+
+package raftharness
+
+import (
+	"math/bits"
+
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+// maxNodes is above all node ids of generated cases.
+const maxNodes = 8
+
+// set has a bit for each node.
+type set uint8
+
+func setOf(ids ...uint64) (s set) {
+	for _, id := range ids {
+		s |= 1 << id
+	}
+	return s
+}
+
+func setWhere(holds func(id uint64) bool) (s set) {
+	for id := range uint64(maxNodes) {
+		if holds(id) {
+			s |= 1 << id
+		}
+	}
+	return s
+}
+
+func (s set) has(id uint64) bool { return s&(1<<id) != 0 }
+func (s set) count() int         { return bits.OnesCount8(uint8(s)) }
+
+func (s set) ids() (ids []uint64) {
+	for ; s != 0; s &= s - 1 {
+		ids = append(ids, uint64(bits.TrailingZeros8(uint8(s))))
+	}
+	return ids
+}
+
+// String lists the ids.
+func (s set) String() string { return rafttest.FormatConf(raft.ConfState{Voters: s.ids()}) }
+
+// config is a raft.ConfState.
+type config struct {
+	voters, outgoing, learners, learnersNext set
+	autoLeave                                bool
+}
+
+func configOf(c raft.ConfState) config {
+	return config{setOf(c.Voters...), setOf(c.VotersOutgoing...), setOf(c.Learners...), setOf(c.LearnersNext...), c.AutoLeave}
+}
+
+func (c config) String() string {
+	return rafttest.FormatConf(raft.ConfState{Voters: c.voters.ids(), VotersOutgoing: c.outgoing.ids(), Learners: c.learners.ids(),
+		LearnersNext: c.learnersNext.ids()}) + map[bool]string{true: ", left automatically"}[c.autoLeave]
+}
+
+func (c config) members() set           { return c.voters | c.outgoing | c.learners }
+func (c config) isVoter(id uint64) bool { return (c.voters | c.outgoing).has(id) }
+
+// quorum reports whether s has a majority of the voters, and of the outgoing voters if there are any.
+func (c config) quorum(s set) bool {
+	return 2*(s&c.voters).count() > c.voters.count() && (c.outgoing == 0 || 2*(s&c.outgoing).count() > c.outgoing.count())
+}
+
+// after returns the configuration after a change, and whether the change is possible.
+func (c config) after(cc raft.ConfChange) (config, bool) {
+	if len(cc.Changes) == 0 {
+		return config{voters: c.voters, learners: c.learners | c.learnersNext}, c.outgoing != 0
+	}
+	next := c
+	for _, change := range cc.Changes {
+		node := setOf(change.NodeID)
+		next.voters, next.learners = next.voters&^node, next.learners&^node
+		switch change.Type {
+		case raft.ConfChangeAddNode:
+			next.voters |= node
+		case raft.ConfChangeAddLearner:
+			next.learners |= node
+		}
+	}
+	if cc.Transition != raft.ConfChangeAuto || (c.voters^next.voters).count() > 1 {
+		next = config{next.voters, c.voters, next.learners &^ c.voters, next.learners & c.voters, cc.Transition != raft.ConfChangeJointExplicit}
+	}
+	return next, c.outgoing == 0 && next.voters != 0
+}

@@ -1,0 +1,367 @@
+// The model of a node's output: what each Ready must hold, and what the caller's reports change.
+
+package raftharness
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+// output is what the Readies of a node have returned, and what its caller has reported.
+type output struct {
+	number uint64
+	hard   raft.HardState
+	soft   raft.SoftState
+
+	returned, durable  uint64 // indexes of the log
+	applying, reported uint64 // returned to be applied; reported as applied
+	durableTerm        uint64
+	snapshot           *raft.Snapshot // received, and not durable
+	snapshotReturned   bool
+
+	writes    []write
+	toApply   []raft.Entry
+	forwarded []raft.Message // proposals since the last Ready, one in each
+	appended  bool           // the leader's log has grown since the last Ready, so it may have built appends already
+	changed   bool           // so has the configuration
+	unchecked bool           // the node has got input since the last Ready
+	paused    bool
+	failsOnce bool
+}
+
+// write is a Ready that isn't durable, and what it makes durable.
+type write struct {
+	raft.Ready
+	last, term uint64
+	snapshot   *raft.Snapshot
+}
+
+// replaced records that the entries from index on are new.
+func (o *output) replaced(index uint64) {
+	o.returned, o.durable = min(o.returned, index-1), min(o.durable, index-1)
+	for i := range o.writes {
+		o.writes[i].last = min(o.writes[i].last, index-1)
+	}
+}
+
+// restored records that a snapshot has replaced the log.
+func (o *output) restored(s *raft.Snapshot) {
+	o.replaced(1)
+	index := s.Metadata.Index
+	o.snapshot, o.snapshotReturned, o.returned, o.durable, o.applying = s, false, index, index, index
+}
+
+func (m *member) pause(paused bool) {
+	m.do(nil, func() { m.node.PauseApply(paused) }, func() { m.paused = paused })
+}
+
+// takeReady takes the next Ready and sends its immediate messages. It reports whether it did. After an input it takes
+// a Ready in any case, which must be empty if HasReady was false.
+func (m *member) takeReady() bool {
+	has := m.node.HasReady()
+	if !m.cfg.AsyncStorage && len(m.writes) > 0 {
+		m.check(!has, "2ac.1", "HasReady is false between Ready and Advance")
+		return false
+	}
+	if !has && !m.unchecked {
+		return false
+	}
+	var rd raft.Ready
+	var err error
+	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }, func() {
+		m.unreadable = m.failsOnce
+		rd, err = m.node.Ready()
+		if m.unreadable = false; errors.Is(err, errRead) {
+			m.failsOnce = false
+			rd, err = m.node.Ready()
+		}
+	}, func() {
+		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
+		m.compareReady(&rd, has)
+		m.compareMessages(&rd)
+	})
+	if !has {
+		m.details = m.details[:len(m.details)-1]
+	}
+	m.readies = append(m.readies, handedOut{m, rd, fingerprint(&rd)})
+	_, _ = append(rd.Entries, raft.Entry{}), append(rd.Immediate(), raft.Message{}) // the contracts allow it
+	m.send(rd.Immediate())
+	m.toApply = append(m.toApply, rd.CommittedEntries...)
+	m.writes = append(m.writes, write{rd, m.returned, m.term, m.snapshot})
+	if m.cfg.AsyncStorage {
+		m.do(nil, m.node.Advance, func() {})
+	}
+	if shown := len(m.details); !has && len(m.writes) == 1 {
+		m.write(1) // there is nothing to wait for
+		m.details = m.details[:shown]
+	}
+	m.unchecked = has
+	return true
+}
+
+// compareReady checks all of a Ready but its messages.
+func (m *member) compareReady(rd *raft.Ready, has bool) {
+	m.number++
+	m.check(rd.Number == m.number, "2ac.2", "the Ready has the number %d", m.number)
+	empty := rd.SoftState == nil && rd.HardState.IsEmpty() && rd.Snapshot == nil &&
+		len(rd.Entries)+len(rd.CommittedEntries)+len(rd.ReadStates)+len(rd.Messages) == 0
+	first, _ := m.FirstIndex()
+	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
+	m.check(has != empty || has && slices.ContainsFunc(m.before.Progress, needsSnapshot), "2ac.1", "HasReady is %v before this Ready", !empty)
+
+	hard, soft := m.now.HardState, m.now.SoftState
+	m.check(rd.HardState == hard && hard != m.hard || rd.HardState.IsEmpty() && hard == m.hard, "2ac.3", "the hard state if it has changed")
+	m.check(rd.SoftState != nil && *rd.SoftState == soft && soft != m.soft || rd.SoftState == nil && soft == m.soft, "2ac.3",
+		"the soft state if it has changed")
+	snapshot := m.snapshot != nil && !m.snapshotReturned
+	m.check(snapshot == (rd.Snapshot != nil) && (!snapshot || sameSnapshot(rd.Snapshot, m.snapshot)), "2ac.2 2ca.5",
+		"a received snapshot is in the next Ready, and in no other")
+	entries := m.log[m.returned+1:]
+	m.check(slices.EqualFunc(rd.Entries, entries, sameEntry), "2ab.2 2ac.2 2ca.5", "append %v", entryList(entries))
+	sync := snapshot || len(entries) > 0 || hard.Term != m.hard.Term || hard.Vote != m.hard.Vote
+	m.check(rd.MustSync == sync, "2ac.4", "MustSync is %v", sync)
+	m.hard, m.soft, m.returned, m.snapshotReturned = hard, soft, m.last(), true
+
+	limit := m.commit
+	if m.cfg.AsyncStorage {
+		limit = min(limit, m.durable)
+	}
+	if m.snapshot != nil || m.paused {
+		limit = m.applying
+	}
+	due, n := m.log[m.applying+1:limit+1], len(rd.CommittedEntries)
+	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6") // a node may wait until its whole log is durable
+	m.check(n <= len(due) && (n > 0 || len(due) == 0 || mayWait) && slices.EqualFunc(rd.CommittedEntries, due[:n], sameEntry) &&
+		(n <= 1 || size(due[:n]) <= m.cfg.MaxApplyBytes), "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
+	m.applying += uint64(n)
+
+	for _, r := range rd.ReadStates {
+		committed, pending := m.reads[r.RequestID]
+		m.check(pending, "2ac.2 5c.1", "one answer for read %d", r.RequestID)
+		m.check(committed <= r.Index && r.Index < uint64(len(m.committed)), "3aa.10 5c.3",
+			"a committed read index for read %d, at least %d: that was committed when the read began", r.RequestID, committed)
+		delete(m.reads, r.RequestID)
+	}
+}
+
+// compareMessages checks that a Ready has the expected messages, and no promise without a reason.
+func (m *member) compareMessages(rd *raft.Ready) {
+	immediate := len(rd.Immediate())
+	m.check(immediate+len(rd.Deferred()) == len(rd.Messages), "5b.1", "each message is immediate or deferred")
+	m.check(immediate == 0 || m.durableTerm == m.term, "2ac.5 5b.2", "no immediate message: only term %d is durable", m.durableTerm)
+	for i := range rd.Messages {
+		msg := &rd.Messages[i]
+		m.check(msg.From == m.id && msg.To != m.id && msg.To-1 < uint64(len(m.members)), "5b.1", "%v has a sender and a receiver", (*message)(msg))
+		rules := ""
+		switch msg.Type {
+		case raft.MsgVote:
+			rules = "2aa.7 3aa.9"
+		case raft.MsgVoteResp, raft.MsgPreVoteResp:
+			rules = map[bool]string{false: "2aa.3"}[msg.Reject]
+		case raft.MsgAppResp:
+			rules = map[bool]string{false: "2ab.3 2ca.6 5a.3"}[msg.Reject && msg.Index == 0] // that only tells the term
+		case raft.MsgTimeoutNow:
+			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }), "3aa.2", "no %v", (*message)(msg))
+		case raft.MsgReadIndex:
+			m.check(m.batches[msg.Context] == 0 || m.batches[msg.Context] == m.startID, "5c.3", "a batch number that it didn't use before its restart")
+			m.batches[msg.Context] = m.startID
+		case raft.MsgProp:
+			for _, e := range msg.Entries {
+				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e), "5a.2",
+					"it forwards each proposal once and in order, to the leader that it knew")
+				m.forwarded = m.forwarded[1:]
+			}
+		}
+		if rules != "" {
+			m.check(i >= immediate, "2aa.2 2ac.5 5a.3 5b.2", "%v is deferred", (*message)(msg))
+			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }), rules, "no %v", (*message)(msg))
+		}
+	}
+	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
+	for _, e := range m.expected {
+		m.check(e.rules == "" || slices.ContainsFunc(rd.Messages, func(msg raft.Message) bool { return e.covers(&msg, false) }), e.rules,
+			"it sends %v", (*message)(&e.Message))
+	}
+	for _, p := range m.before.Progress {
+		if p.ID != m.id {
+			m.compareReplication(p, rd.Messages)
+		}
+	}
+	m.expected, m.appended, m.changed = m.expected[:0], false, false
+}
+
+// covers reports whether msg is the expected message. Unless exact, a later acknowledgement may replace an earlier one.
+func (e *expected) covers(msg *raft.Message, exact bool) bool {
+	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject || msg.Term != e.Term && msg.Type != raft.MsgTransferLeader {
+		return false
+	}
+	switch {
+	case e.Type == raft.MsgVote, e.Type == raft.MsgPreVote:
+		return msg.Index == e.Index && msg.LogTerm == e.LogTerm && msg.Force == e.Force
+	case e.Type == raft.MsgTransferLeader, e.Type == raft.MsgHeartbeatResp:
+		return msg.Context == e.Context
+	case e.Type != raft.MsgAppResp:
+		return true
+	case e.Reject:
+		return msg.Index == e.Index && msg.Hint == e.Hint && msg.LogTerm == e.LogTerm && msg.Context == e.Context
+	case exact:
+		return msg.Index == e.Index
+	}
+	return msg.Index >= e.Index && msg.Context >= e.Context
+}
+
+// compareReplication checks what a leader sends to one member. p is the member's progress before the Ready.
+func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Message) {
+	first, _ := m.FirstIndex()
+	next, sent := p.Next, false
+	for i := range messages {
+		msg := &messages[i]
+		if msg.To != p.ID || msg.Term != m.term || msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgApp && msg.Type != raft.MsgSnap {
+			continue
+		}
+		if _, known := m.roundAt[msg.Context]; !known {
+			m.roundAt[msg.Context] = m.ticks
+		}
+		end := msg.Index + uint64(len(msg.Entries))
+		switch msg.Type {
+		case raft.MsgHeartbeat:
+			m.check(msg.Commit <= min(p.Match, m.commit) || m.changed, "2ab.4", "%v commits no more than the member has acknowledged", (*message)(msg))
+			continue
+		case raft.MsgApp:
+			m.check(end <= m.last() && msg.LogTerm == m.log[msg.Index].Term && slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry) &&
+				msg.Commit <= m.commit, "2ab.1", "%v is a part of its log", (*message)(msg))
+			m.check(len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes, "2ab.9", "%v fits MaxMessageBytes", (*message)(msg))
+		}
+		if m.appended {
+			continue
+		}
+		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2", "no %v: it waits for a response", (*message)(msg))
+		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1", "a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
+		if now := progressIn(&m.now, p.ID); msg.Type == raft.MsgSnap {
+			m.check(now.State == raft.ProgressSnapshot && now.Snapshot == msg.Snapshot.Metadata.Index, "2ca.2", "it waits for the snapshot")
+			return
+		}
+		m.check(msg.Index == next-1 && msg.Commit == m.commit && (end >= next || next > m.last()), "2ab.9",
+			"%v has the entries from %d on, and the commit index", (*message)(msg), next)
+		if sent = true; p.State == raft.ProgressReplicate {
+			next = end + 1
+		} else {
+			m.probing |= setOf(p.ID)
+		}
+	}
+	if !m.appended && p.Next >= first {
+		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
+	}
+	idle := p.State == raft.ProgressReplicate && p.Inflight == 0
+	m.check(sent || m.appended || !idle || p.Next > m.last() || p.Next < first, "2ab.12 5a.6", "an append for node %d", p.ID)
+}
+
+func (m *member) advance() {
+	m.do(func() string { return fmt.Sprintf("node %d: Advance", m.id) }, m.node.Advance, func() {
+		if m.persisted(m.number); m.snapshot == nil {
+			m.appliedTo(m.applying)
+		}
+	})
+}
+
+func (m *member) reportPersisted(number uint64) {
+	m.do(func() string { return fmt.Sprintf("node %d: Persisted(%d)", m.id, number) }, func() { m.node.Persisted(number) },
+		func() { m.persisted(number) })
+}
+
+func (m *member) reportApplied(index uint64) {
+	m.do(func() string { return fmt.Sprintf("node %d: Applied(%d)", m.id, index) }, func() { m.node.Applied(index) },
+		func() { m.appliedTo(index) })
+}
+
+func (m *member) persisted(number uint64) {
+	for ; len(m.writes) > 0 && m.writes[0].Number <= number; m.writes = m.writes[1:] {
+		w := &m.writes[0]
+		m.durable, m.durableTerm = max(m.durable, w.last), w.term
+		if w.snapshot != nil && w.snapshot == m.snapshot {
+			m.snapshot = nil
+			m.appliedTo(w.snapshot.Metadata.Index)
+		}
+	}
+}
+
+// appliedTo follows a report of the applied index, at which the work that has waited for a configuration change continues.
+func (m *member) appliedTo(index uint64) {
+	m.reported = max(m.reported, index)
+	m.obeyCall(m.before.SoftState.State)
+	if m.before.SoftState.State == raft.StateLeader && m.conf.autoLeave && !m.changePending() && (m.reported >= m.termStart || m.now.LastIndex > m.last()) {
+		m.push(raft.Entry{Type: raft.EntryConfChange})
+	}
+}
+
+// handedOut is a Ready, and its fingerprint when it was returned.
+type handedOut struct {
+	by  *member
+	rd  raft.Ready
+	sum uint64
+}
+
+func (w *world) checkReadies(list []handedOut) {
+	for i := range list {
+		if h := &list[i]; fingerprint(&h.rd) != h.sum {
+			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays as it was, but is now: %s", h.rd.Number, FormatReady(&h.rd))
+		}
+	}
+}
+
+func fingerprint(rd *raft.Ready) (sum uint64) {
+	add := func(values ...uint64) {
+		for _, v := range values {
+			sum = sum*1099511628211 + v + 1
+		}
+	}
+	entries := func(list []raft.Entry) {
+		for _, e := range list {
+			add(e.Index, e.Term, uint64(e.Type), uint64(len(e.Data)))
+		}
+	}
+	entries(rd.Entries)
+	entries(rd.CommittedEntries)
+	for _, r := range rd.ReadStates {
+		add(r.RequestID, r.Index)
+	}
+	for i := range rd.Messages {
+		msg := &rd.Messages[i]
+		add(uint64(msg.Type), msg.To, msg.Term, msg.Index, msg.Commit, msg.Context)
+		if entries(msg.Entries); msg.Snapshot != nil {
+			add(msg.Snapshot.Metadata.ConfState.Voters...)
+		}
+	}
+	return sum
+}
+
+func sameEntry(a, b raft.Entry) bool {
+	return a.Index == b.Index && a.Term == b.Term && a.Type == b.Type && bytes.Equal(a.Data, b.Data)
+}
+
+func sameSnapshot(a, b *raft.Snapshot) bool {
+	return a.Metadata.Index == b.Metadata.Index && a.Metadata.Term == b.Metadata.Term && bytes.Equal(a.Data, b.Data) &&
+		configOf(a.Metadata.ConfState) == configOf(b.Metadata.ConfState)
+}
+
+// size returns the size of entries as the limits of raft.Config count it.
+func size(entries []raft.Entry) (sum uint64) {
+	for _, e := range entries {
+		sum += uint64(len(e.Data)) + 16
+	}
+	return sum
+}
+
+// These types are formatted only if a check fails.
+type (
+	message   raft.Message
+	entryList []raft.Entry
+)
+
+func (m *message) String() string  { return "[" + rafttest.FormatMessage((*raft.Message)(m)) + "]" }
+func (l entryList) String() string { return FormatEntries(l) }
