@@ -107,7 +107,7 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 		RegionMaxKeys: oneOf[uint64](random, 0, 0, 30),
 		With:          someOf(random, extras, 0.3), Without: someOf(random, switches, 0.15),
 	}
-	if random.IntN(4) == 0 {
+	if random.IntN(3) == 0 && cfg.RegionMaxKeys == 0 { // with both, regions split and merge for ever, and never converge
 		balancing.MaxMergeMiB, balancing.SplitMergeInterval = 20, 5*time.Second
 	}
 	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 10*time.Millisecond, 40*time.Millisecond)

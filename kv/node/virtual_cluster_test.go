@@ -377,6 +377,7 @@ func (c *virtualCluster) awaitConvergence() {
 	c.t.Helper()
 	err := c.checkConverged()
 	for end := time.Now().Add(settleLimit); err != nil && time.Now().Before(end); err = c.checkConverged() {
+		c.log.Info("not converged yet", "err", err)
 		time.Sleep(500 * time.Millisecond)
 	}
 	require.NoError(c.t, err, "after %v without faults", settleLimit)
