@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
@@ -32,6 +33,9 @@ type node struct {
 	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
 	records, durableRecords, syncingRecords map[uint64]record
 	owners                                  [len(keys)]*state // the state of each key that the data store has; nil if it has none
+
+	files, oldFiles []string // of snapshots that it doesn't install: at the time filesAt, and before
+	filesAt         time.Duration
 
 	promised map[uint64]promise
 	gone     map[uint64]uint64 // peers up to this id are destroyed
@@ -59,6 +63,7 @@ func (n *node) start() {
 func (n *node) started() {
 	n.starts++
 	n.idle, n.records, n.gone = false, nil, map[uint64]uint64{}
+	n.files, n.oldFiles, n.filesAt = nil, nil, 0
 	n.readLogs()
 	n.checkData(false)
 	n.durableLogs, n.durableRecords = n.logs, n.records
@@ -265,7 +270,7 @@ func (n *node) checkLogWrite(synced bool) {
 		old, log := before[id], n.logs[id]
 		installs := log.Install != nil && (old.Install == nil || old.Install.File != log.Install.File)
 		must = must || installs || log.Last != old.Last || log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
-		may = may || log.Last.Index == 0 // the log may have a new owner
+		may = may || log.Last.Index == 0 || old.Install != nil && log.Install == nil // a new owner, or the end of an installation
 		if !installs && old.Last.Index > 0 && log.Truncated != old.Truncated {
 			n.check(old.Truncated.Index < log.Truncated.Index && log.Truncated.Index <= n.durableRecords[id].applied, "2cb.9 2cb.11",
 				"the log of region %d is compacted only up to %d, which is durable in the data store", id, n.durableRecords[id].applied)
@@ -470,11 +475,9 @@ func (w *world) checkLeases() {
 
 // checkIdle checks that a store without input has left nothing undone.
 func (n *node) checkIdle() {
-	files, streams, applies := 0, 0, false
+	streams, applies := 0, false
 	for _, j := range n.Jobs {
 		switch j.Effect.(type) {
-		case store.Install:
-			files++
 		case store.Stream:
 			streams++
 		case store.Apply, store.SyncLog:
@@ -486,8 +489,16 @@ func (n *node) checkIdle() {
 	if applies {
 		return
 	}
-	if kept := n.SnapshotFiles(); len(kept) != files {
-		n.failf("2cc.8 3ba.9 5d.4", "it keeps only the snapshots that it is installing", "%d installations, and the files %v", files, kept)
+	// A file may wait for its peer's next turn, which a tick brings unless the peer hibernates.
+	if n.Clock() > n.filesAt {
+		n.oldFiles, n.files, n.filesAt = n.files, nil, n.Clock()
+	}
+	installs := func(file string) bool {
+		return slices.ContainsFunc(n.Jobs, func(j *storetest.Job) bool { in, ok := j.Effect.(store.Install); return ok && in.File == file })
+	}
+	n.files = slices.DeleteFunc(n.SnapshotFiles(), installs)
+	if n.cfg.HibernateTicks == 0 && slices.ContainsFunc(n.files, func(file string) bool { return slices.Contains(n.oldFiles, file) }) {
+		n.failf("2cc.8 3ba.9 5d.4", "it keeps only the snapshots that it is installing", "a tick later it still has the files %v", n.files)
 	}
 	for _, id := range n.ids {
 		r, ok := n.records[id]
