@@ -107,6 +107,11 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		<-ctx.Done() // the store may cancel the call just before the timer of ctx fires
 	}
 	if err := c.ended(ctx); err != nil {
+		// The store may hang. Callers whose deadline is shorter than an attempt would otherwise never leave it. If it is only slow,
+		// the next store names it as the leader.
+		if errors.Is(err, context.DeadlineExceeded) {
+			c.markUnreachable(at)
+		}
 		return outcome{err: err, undetermined: sent}
 	}
 	s := status.Convert(err)

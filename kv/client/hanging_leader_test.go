@@ -1,0 +1,38 @@
+// A leader that neither answers nor closes its connections.
+
+package client_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/proto/kvrpcpb"
+)
+
+func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		hang := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
+			opts ...grpc.CallOption,
+		) error {
+			if r, toStore := req.(interface{ GetContext() *kvrpcpb.Context }); toStore && r.GetContext().GetPeer().GetStoreId() == 1 {
+				<-ctx.Done()
+			}
+			return invoke(ctx, method, req, reply, conn, opts...)
+		}
+		c := cluster.client(t, client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(hang)}})
+		get := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, _, err := begin(t, c).Get(ctx, []byte("a"))
+			return err
+		}
+		require.ErrorIs(t, get(), context.DeadlineExceeded, "while store 1 leads")
+		cluster.transfer("a", 3)
+		require.NoError(t, get(), "the first call after the election")
+	})
+}
