@@ -26,6 +26,7 @@ type heartbeats struct {
 	store   time.Time // of the last heartbeat of the store
 	peers   int       // number of peers in that heartbeat
 	regions map[uint64]regionHeartbeat
+	stores  map[uint64]bool // of the peers of its regions, since the last heartbeat of the store
 }
 
 // orderLimit bounds the execution of an order.
@@ -89,7 +90,12 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 		if err := h.sendStore(ctx, len(views)); err != nil {
 			return err
 		}
-		h.store, h.peers = time.Now(), len(views)
+		h.store, h.peers, h.stores = time.Now(), len(views), map[uint64]bool{}
+	}
+	if h.noteStores(views) { // followers don't talk to each other until their leader fails, and then the scheduler may be down, too
+		if err := h.loadAddresses(ctx); err != nil {
+			return err
+		}
 	}
 	known := make(map[uint64]regionHeartbeat, len(h.regions))
 	for i := range views {
@@ -104,6 +110,17 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 	}
 	h.regions = known
 	return nil
+}
+
+// noteStores adds the stores of the views' regions to h.stores, and reports whether any is new.
+func (h *heartbeats) noteStores(views []replica.View) bool {
+	before := len(h.stores)
+	for i := range views {
+		for _, p := range views[i].Region.Peers {
+			h.stores[p.StoreID] = true
+		}
+	}
+	return len(h.stores) > before
 }
 
 // sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.

@@ -217,6 +217,17 @@ func (m *membership) deadlockDetector(ctx context.Context) (string, error) {
 	return m.Address(ctx, first.Leader.StoreID)
 }
 
+// loadAddresses remembers the addresses of all stores, for Address.
+func (m *membership) loadAddresses(ctx context.Context) error {
+	stores, err := m.scheduler.Stores(ctx)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range stores {
+		m.addresses[s.Store.ID] = s.Store.Address
+	}
+	return err
+}
+
 // Address implements transport.Resolver. While the scheduler does not answer, it returns the last known address.
 func (m *membership) Address(ctx context.Context, storeID uint64) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)

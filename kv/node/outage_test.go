@@ -1,0 +1,104 @@
+// What stores do while they can't reach the scheduler, or after it has lost its records.
+
+package node
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/scheduler/balance"
+)
+
+// roles returns the machine that leads the only region, and the others.
+func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
+	for _, m := range c.machines {
+		if s := m.store(); s != nil && slices.ContainsFunc(s.Views(), func(v replica.View) bool { return v.Leads() }) {
+			leader = m
+		} else {
+			followers = append(followers, m)
+		}
+	}
+	require.NotNil(c.t, leader, "the region has no leader")
+	return leader, followers
+}
+
+// Until the leader fails, followers have no reason to talk to each other.
+func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(3, Config{}, balance.Options{})
+		kv, _ := c.connect("10.0.2.1", client.Options{})
+		require.NoError(c.t, kv.Raw().Put(c.ctx, []byte("k"), []byte("v")))
+		leader, _ := c.roles()
+		c.network.isolate(schedulerIP, time.Hour)
+		leader.takeDown(time.Hour, (*process).kill)
+
+		ctx, cancel := context.WithTimeout(c.ctx, 30*time.Second)
+		defer cancel()
+		value, _, err := kv.Raw().Get(ctx, []byte("k"))
+		require.NoError(c.t, err)
+		assert.Equal(c.t, "v", string(value))
+	})
+}
+
+// outlivedReader returns a transaction that sees a version of k, after all stores have deleted that version.
+func (c *virtualCluster) outlivedReader() *client.Txn {
+	kv, _ := c.connect("10.0.2.1", client.Options{})
+	set := func(value string) {
+		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error { return x.Set([]byte("k"), []byte(value)) }))
+	}
+	set("old")
+	reader, err := kv.Begin(c.ctx)
+	require.NoError(c.t, err)
+	set("new")
+	now, err := kv.Begin(c.ctx)
+	require.NoError(c.t, err)
+	safePoint, err := kv.CollectGarbage(c.ctx, now.StartTS())
+	require.NoError(c.t, err)
+	time.Sleep(2 * safePointDelay)
+	for _, m := range c.machines {
+		data, err := m.store().membership.data.Snapshot()
+		require.NoError(c.t, err)
+		collected, err := engine.SafePoint(data)
+		require.NoError(c.t, err)
+		require.NoError(c.t, data.Close())
+		require.Equal(c.t, safePoint, collected, "in the data of %s", m.ip)
+	}
+	return reader
+}
+
+func TestOldReaderIsRefusedByAStoreThatMissedTheSafePoint(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(3, Config{}, balance.Options{})
+		leader, followers := c.roles()
+		for _, m := range followers {
+			c.network.cut(m.ip, schedulerIP, time.Hour)
+		}
+		reader := c.outlivedReader()
+		leader.takeDown(time.Hour, (*process).kill)
+		time.Sleep(20 * time.Second)
+		_, _, err := reader.Get(c.ctx, []byte("k"))
+		assert.ErrorContains(c.t, err, "GC life time")
+	})
+}
+
+// The new scheduler's safe point is 0, and the restart takes the old one out of the store's memory.
+func TestOldReaderIsRefusedAfterTheSchedulerIsRecovered(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(1, Config{}, balance.Options{Replicas: 1})
+		reader := c.outlivedReader()
+		c.loseSchedulerRecords()
+		c.startScheduler()
+		c.machines[0].takeDown(time.Second, (*process).losePower)
+		time.Sleep(20 * time.Second)
+		_, _, err := reader.Get(c.ctx, []byte("k"))
+		assert.ErrorContains(c.t, err, "GC life time")
+	})
+}
