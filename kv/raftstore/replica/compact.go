@@ -130,7 +130,7 @@ func (r *Replica) logTooLong() bool {
 }
 
 // compactionIndex returns the index up to which the leader's log can be truncated: the largest applied index that every member
-// has, in its log (Match in raft.Status) or in the snapshot that is being sent to it (Snapshot).
+// has, in its log (Match in [Replica.leaderStatus]) or in the snapshot that is being sent to it (Snapshot).
 //
 //   - If both are 0, the leader has not heard from the member in this term. The member then counts as having the log up to floor.
 //   - Members that lag too far (lagsTooFar) are ignored. They will get a snapshot.
@@ -138,7 +138,7 @@ func (r *Replica) logTooLong() bool {
 // The result is 0 if it would free no entry, or less than an eighth of the entries between target and the end of the log: each
 // compaction costs an entry.
 func (r *Replica) compactionIndex() uint64 {
-	status := r.node.Status()
+	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
 	upTo := r.applied.Index
 	for i := range status.Progress {

@@ -90,6 +90,19 @@ func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	return messages[:from+len(kept)]
 }
 
+// leaderStatus returns raft's status, but a learner that is probed counts as getting a Snapshot that ends where the probe begins. Raft
+// forgets a snapshot that has arrived. Yet the learner acknowledges nothing while it installs that (withholdAcks), and needs the
+// following entries afterwards.
+func (r *Replica) leaderStatus() raft.Status {
+	status := r.node.Status()
+	for i := range status.Progress {
+		if p := &status.Progress[i]; p.IsLearner && p.State == raft.ProgressProbe {
+			p.Snapshot = p.Next - 1
+		}
+	}
+	return status
+}
+
 // heard records a message from a peer.
 func (f *followers) heard(id uint64) {
 	if f.ticks == 0 || slices.Contains(f.responded, id) {

@@ -185,3 +185,24 @@ func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	}
 	assert.Equal(t, last, leader.LogState().Last)
 }
+
+// The learner acknowledges nothing during the installation. If the leader forgot it, a busy region would send snapshots for ever.
+func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1, Config: tinyLogs})
+	leader, learner := c.Elect(1), c.Store(4)
+	fill(c, leader, "k")
+	learner.HoldJobs = storetest.Is[store.Install]
+	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
+	c.Tick(5)
+	require.True(t, learner.View().Installing)
+	installed := storetest.Jobs[store.Install](learner)[0]
+	snapshotIndex := leader.View().Applied.Index
+	for range 12 { // more than CompactEntries, less than MaxLagEntries
+		leader.MustPut("k", "new")
+		c.Tick(1)
+	}
+	assert.LessOrEqual(t, leader.View().Truncated.Index, snapshotIndex)
+	installed.Finish()
+	c.Tick(5)
+	assert.Equal(t, "new", learner.Get("k"), "without another installation")
+}
