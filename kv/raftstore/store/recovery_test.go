@@ -202,6 +202,38 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	}
 }
 
+// The new region has merged and split since, so its snapshot has none of the keys that the old split gives it.
+func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Spares: 1})
+	leader, s := c.Elect(1), c.Store(4)
+	c.MustSucceed(leader.Split(1, "t"))
+	change(leader, addNode, storetest.Peer(1, 4))
+	c.Tick(10)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		switch {
+		case m.To.StoreID != s.ID, m.RegionID == 1 && len(m.Raft.Entries) > 0:
+			return storetest.Deliver
+		case m.RegionID == 1:
+			return storetest.Hold // the store has the split, and doesn't know that it is committed
+		}
+		return storetest.Drop
+	}
+	c.MustSucceed(leader.Split(1, "g"))
+	c.Tick(2)
+	h := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 3, From: storetest.Peer(3, 1), To: storetest.Peer(3, 4),
+		Region: c.Region(3), Position: raftlog.Position{Index: 50, Term: 9}, Term: 9, ConfState: raft.ConfState{Voters: []uint64{31, 32, 33, 34}}}
+	h.Region.Range, h.Region.Epoch.Version = region.Range{Start: []byte("u")}, 9
+	require.Equal(t, "t", string(s.View().Region.Range.End))
+	pairs := &engine.Batch{}
+	pairs.Put(engine.Default, []byte("v"), []byte("1"))
+	s.ReceiveSnapshot(h, pairs)
+	c.DeliverHeld()
+	c.Run()
+	require.NoError(t, s.Err)
+	assert.Equal(t, "g", string(s.View().Region.Range.End))
+	assert.Equal(t, "1", s.Get("v"))
+}
+
 // Store 3 has applied only the PrepareMerge of each region. Both were rolled back, and later merged into region 3.
 func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})

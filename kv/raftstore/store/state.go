@@ -130,7 +130,7 @@ func (s *Store) superseded(regionID, peerID uint64) bool {
 	case sl.state == waiting:
 		return false
 	case sl.peer != nil && sl.peer.Peer().ID == peerID:
-		return sl.peer.Removed() || sl.state == normal
+		return sl.peer.Removed() || sl.peer.Initialized() // also by a snapshot of this turn, before its state is normal
 	default:
 		return peerID <= sl.removed
 	}
