@@ -70,6 +70,17 @@ func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
 }
 
+// The safe point in the data never goes back, and snapshots spread it. Such a request would end all transactions for good.
+func TestSafePointOfTheFutureIsRefused(t *testing.T) {
+	_, storage := twoVersions(t)
+	srv, _ := fastServer(t, storage)
+	resp, err := srv.kv.KvGC(srv.ctx(), &kvrpcpb.GCRequest{SafePoint: 1 << 62})
+	require.NoError(t, err)
+	assert.Contains(t, resp.GetError().GetAbort(), "bad timestamp")
+	assert.Equal(t, "v", string(srv.get(17, "a").GetValue()))
+	srv.collect(30)
+}
+
 // The collection removes the rollback record of the primary, which is at the safe point.
 func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	storage, _ := newEngineStorage(t)

@@ -344,16 +344,23 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
-// A read at a future timestamp must not push commit timestamps into the future.
-func TestFastCommitsAreNotFarInTheFuture(t *testing.T) {
+// A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next transaction.
+func TestFastCommitsAreNotInTheFuture(t *testing.T) {
+	const second = 1000 << 18
 	storage, _ := newEngineStorage(t)
-	srv, _ := fastServer(t, storage)
-	_, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: 1<<63 - 1, Key: []byte("a")})
-	require.NoError(t, err)
-	resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
-	require.NoError(t, err)
-	assert.Empty(t, resp.GetErrors())
-	assert.Zero(t, resp.GetOnePcCommitTs(), "it needs two phases")
+	srv, allocated := fastServer(t, storage)
+	commit := func(key string) uint64 {
+		resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, key))
+		require.NoError(t, err)
+		require.Empty(t, resp.GetErrors())
+		return resp.GetOnePcCommitTs()
+	}
+	srv.get(second, "other")
+	assert.Zero(t, commit("a"), "it needs two phases")
+	allocated.Store(second)
+	assert.Equal(t, uint64(second+1), commit("b"), "the scheduler has got there")
+	assert.Equal(t, uint64(second+1), commit("c"))
+	assert.Equal(t, uint64(second+1), allocated.Load(), "the store has asked only once")
 }
 
 func TestReadWaitsForAFastCommitInProgress(t *testing.T) {

@@ -162,7 +162,7 @@ var (
 	ErrKeyTooLarge = errors.New("the key is too large")
 	// ErrValueTooLarge: a value has more than MaxValueSize bytes.
 	ErrValueTooLarge = errors.New("the value is too large")
-	// ErrBadTimestamp: a timestamp is 0 or above MaxTimestamp, or a commit timestamp is not above the start timestamp.
+	// ErrBadTimestamp: a timestamp is 0, above MaxTimestamp or in the future, or a commit timestamp is not above the start timestamp.
 	ErrBadTimestamp = errors.New("bad timestamp")
 	// ErrBadMutation: a mutation can't be part of this kind of transaction.
 	ErrBadMutation = errors.New("bad mutation")

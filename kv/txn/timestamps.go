@@ -67,6 +67,7 @@ func (req StatusRequest) Access() Access {
 type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit
 	safePoint atomic.Uint64 // see SetSafePoint
+	allocated atomic.Uint64 // the highest timestamp that this store has got from the scheduler
 	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
 }
 
@@ -124,28 +125,32 @@ func (t *Timestamps) checkSafePoint(snap engine.Snapshot, a Access) error {
 	return nil
 }
 
-// maxFastCommitMillis is how far above its start a transaction may commit fast, if its client sets no limit. It bounds the harm of
-// a client that reads at a timestamp of the future: transactions then need two phases.
-const maxFastCommitMillis = 60_000
+// uncheckedMillis is how far above its request's own timestamps a fast commit may land before the store asks the scheduler. At 0, most
+// fast commits of a busy store would need that round trip. A read of the future can hide a commit for this long.
+const uncheckedMillis = 10
+
+// twoPhases is a MaxCommitTS below every commit timestamp.
+const twoPhases = 1
 
 // Prewrite sets req.MaxReadTS and calls prewrite, which calls the function Prewrite on a snapshot that was taken in leadership l.
 //
 // allocate returns a timestamp of the scheduler. If it is nil or fails, new locks need two phases, but a repeated prewrite still
-// gets the timestamp of the first one. Errors, after which the batch must not be written: those of prewrite, and rarely that of
-// allocate.
+// gets the timestamp of the first one. The same holds if the commit would land in the future; then prewrite is called twice.
+// Errors, after which the batch must not be written: those of prewrite, and rarely that of allocate.
 func (t *Timestamps) Prewrite(
 	req PrewriteRequest, l Leadership, allocate func() (uint64, error), prewrite func(PrewriteRequest) (Prewritten, *engine.Batch, error),
 ) (Prewritten, *engine.Batch, error) {
 	if req.AsyncCommit || req.OnePC {
-		if req.MaxCommitTS == 0 {
-			req.MaxCommitTS = req.StartTS + maxFastCommitMillis<<18
-		}
 		if !t.coverEarlierLeaders(l, allocate) {
-			req.MaxCommitTS = 1 // below every commit timestamp
+			req.MaxCommitTS = twoPhases
 		}
 		req.MaxReadTS = t.maxReadTS.Load()
 	}
 	result, batch, err := prewrite(req)
+	if err == nil && t.inFuture(&req, max(result.MinCommitTS, result.OnePCCommitTS), allocate) {
+		req.MaxCommitTS = twoPhases
+		result, batch, err = prewrite(req)
+	}
 	if err == nil && result.aboveUnseen && allocate != nil {
 		// That record may be of a fast commit, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
 		// this transaction could commit there, too.
@@ -154,6 +159,32 @@ func (t *Timestamps) Prewrite(
 		}
 	}
 	return result, batch, err
+}
+
+// inFuture reports whether a fast commit at ts may be above the start of the next transaction, which would miss it. That happens
+// after a client has read at a timestamp that the scheduler has not allocated.
+func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
+	if ts <= max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())+uncheckedMillis<<18 {
+		return false
+	}
+	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil
+}
+
+// CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate unless an earlier call has settled
+// that. Errors: also that of allocate.
+func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) error {
+	if ts <= t.allocated.Load() {
+		return nil
+	}
+	now, err := allocate()
+	if err != nil {
+		return err
+	}
+	raise(&t.allocated, now)
+	if ts > now {
+		return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
+	}
+	return nil
 }
 
 // coverEarlierLeaders reports whether maxReadTS covers the reads that earlier leaders of a region have served. The scheduler
@@ -170,6 +201,7 @@ func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, 
 		return false
 	}
 	raise(&t.maxReadTS, ts)
+	raise(&t.allocated, ts)
 	t.covered.Store(l.RegionID, l)
 	return true
 }

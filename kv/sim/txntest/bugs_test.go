@@ -79,7 +79,7 @@ var bugs = []struct {
 			}
 			return result, batch, err
 		}
-	}, []string{"lost update"}},
+	}, []string{"lost update", "overwritten"}},
 
 	{"prewrite ignores rollbacks", func(c *Commands) {
 		c.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {

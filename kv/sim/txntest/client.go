@@ -81,7 +81,7 @@ func (c *client) runTransaction() {
 	case err == nil:
 		t.acknowledged = committed
 		c.cover("commit")
-		if t.commitTS > c.lastTS+1 && !c.readsAhead {
+		if t.commitTS > c.lastTS+1 && (!c.readsAhead || t.commitTS > c.lastTS+maxHiddenMillis*millisecond) {
 			c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d", t.startTS, t.commitTS, c.lastTS+1)
 		}
 	case errors.Is(err, percolator.ErrUndetermined):

@@ -32,9 +32,11 @@ const (
 	millisecond = 1 << 18 // between two timestamps
 
 	// Times in milliseconds. Locks live for 3,000.
-	fastMillis  = 300  // the longest usual delay
-	slowMillis  = 8000 // the longest delay of a slow request or client
-	faultMillis = 3000 // the longest time between two faults
+	fastMillis = 300  // the longest usual delay
+	slowMillis = 8000 // the longest delay of a slow request or client
+
+	maxHiddenMillis = 50   // how long reads of the future may hide a fast commit: 10 ms for each attempt of its prewrite
+	faultMillis     = 3000 // the longest time between two faults
 
 	// finishSteps is how long the last client may take to end all locks.
 	finishSteps = 5000

@@ -96,7 +96,8 @@ func (s *simulation) restartStore() {
 
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
-	r, ts := s.regions[s.random.IntN(len(s.regions))], uint64(s.millis+s.random.Int64N(slowMillis))*millisecond
+	ahead := []uint64{10, slowMillis}[s.random.IntN(2)] // stores notice only the second kind
+	r, ts := s.regions[s.random.IntN(len(s.regions))], s.lastTS+s.random.Uint64N(ahead*millisecond)
 	s.event("a client reads %s at %d", r.keys, ts)
 	s.stores[r.store].Observe(txn.Reading(ts))
 }
