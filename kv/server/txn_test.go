@@ -344,6 +344,17 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
+// With the lock back, it could commit the key a second time.
+func TestCommittedTransactionCannotLockAgain(t *testing.T) {
+	srv, _ := twoVersions(t)
+	resp, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte("a")}}, PrimaryLock: []byte("a"), StartVersion: 20, ForUpdateTs: 30,
+	})
+	require.NoError(t, err)
+	require.Len(t, resp.GetErrors(), 1)
+	assert.NotNil(t, resp.GetErrors()[0].GetConflict())
+}
+
 // A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next transaction.
 func TestFastCommitsAreNotInTheFuture(t *testing.T) {
 	const second = 1000 << 18

@@ -152,7 +152,7 @@ func (req *LockRequest) lock(previous *mvcc.Lock, forUpdateTS uint64) mvcc.Lock 
 }
 
 // checkLockable returns an error if the transaction can't lock an unlocked key: the key has a version above ForUpdateTS, or the
-// transaction was rolled back. With Force, the conflict with such a version is returned as overridden instead.
+// transaction has ended there. With Force, the conflict with such a version is returned as overridden instead.
 func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) (overridden *WriteConflictError, err error) {
 	newest, found, err := reader.Newest(mvcc.NewKey(k.Key), Latest)
 	if err != nil || !found || newest.CommitTS < req.StartTS {
@@ -164,7 +164,7 @@ func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) (overridden
 		return nil, err
 	case outcome == mvcc.RolledBack:
 		return nil, &PessimisticLockRolledBackError{StartTS: req.StartTS, Key: k.Key}
-	case newest.CommitTS <= req.ForUpdateTS:
+	case newest.CommitTS <= req.ForUpdateTS && outcome != mvcc.Committed:
 		return nil, nil
 	}
 	conflict := &WriteConflictError{StartTS: req.StartTS, Key: k.Key, Primary: req.Primary, Reason: PessimisticRetry,
