@@ -159,7 +159,7 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 	require.Len(t, regions, 1)
 	assert.NotZero(t, regions[0].Size)
 	regions[0].Size = 0
-	assert.Equal(t, admin.RegionStatus{ID: 1, Peer: 1, Stores: []uint64{1}, LeaderStore: 1, Term: 1, Keys: 1}, regions[0])
+	assert.Equal(t, admin.RegionStatus{ID: 1, Peer: 1, Stores: []uint64{1}, LeaderStore: 1, Term: 1, Role: "leader", Keys: 1}, regions[0])
 	assert.Contains(t, get(t, n, "/config"), `"api-version":1`)
 	assert.Equal(t, "ok\n", get(t, n, "/healthz"))
 	get(t, n, "/debug/pprof/")

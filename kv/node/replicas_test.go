@@ -3,6 +3,7 @@
 package node
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -97,15 +98,23 @@ func TestReplicaRead(t *testing.T) {
 		assert.NotNil(c, got.GetRegionError().GetNotLeader())
 	})
 	check("a fast commit is above a follower's read", func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
-		now, err := nodes[0].membership.timestamp(step(t))
-		require.NoError(c, err)
-		readTS := now + 1<<40 // the leader can know it only from the follower
+		now := func() uint64 {
+			ts, err := nodes[0].membership.timestamp(step(t))
+			require.NoError(c, err)
+			return ts
+		}
+		commit := func(startTS uint64) uint64 {
+			own := fmt.Append(nil, startTS)
+			written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: own, StartVersion: startTS,
+				Mutations: []*kvrpcpb.Mutation{{Key: own, Value: own}}, TryOnePc: true})
+			require.NoError(c, err)
+			return written.GetOnePcCommitTs()
+		}
+		require.NotZero(c, commit(now())) // a leader's first fast commit is above all reads anyway
+		startTS, readTS := now(), now()   // the leader can know the second only from the follower
 		got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})
 		require.NoError(c, err)
 		require.True(c, got.GetNotFound(), "%v", got)
-		written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: key, StartVersion: now,
-			Mutations: []*kvrpcpb.Mutation{{Key: key, Value: key}}, TryOnePc: true, MaxCommitTs: 2 * readTS})
-		require.NoError(c, err)
-		assert.Greater(c, written.GetOnePcCommitTs(), readTS)
+		assert.Greater(c, commit(startTS), readTS)
 	})
 }
