@@ -55,4 +55,10 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 		line := fmt.Sprintf("%3d  %s %s   %s %s  %s", second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
 		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
+	for second := 0; schedule[second] == calm; second++ {
+		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
+			fmt.Fprintln(w, "\nCalls failed before the first fault, so this machine is too busy for these figures. Run bin/orders with a lower -rate.")
+			return
+		}
+	}
 }
