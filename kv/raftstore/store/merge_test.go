@@ -58,6 +58,15 @@ func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	assert.True(t, merge.OK(), "%v", merge)
 }
 
+func TestMergeOnSingleStoreIsRolledBack(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{Stores: 1, Regions: 3})
+	first, second := leader.Merge(1, 2), leader.Merge(3, 2)
+	c.Run()
+	c.Tick(2)
+	assert.True(t, first.OK(), "%v", first)
+	assert.ErrorAs(t, second.Err(), new(*region.EpochNotMatchError))
+}
+
 func TestMergeIntoUnknownRegionIsRefused(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
 	merge := leader.Merge(1, 9)

@@ -33,7 +33,7 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		panic(errTurnTwice)
 	}
 	s.tick(now)
-	for {
+	for first := true; ; first = false {
 		effects := s.gather()
 		if s.ended() {
 			effects = s.finalEffects()
@@ -45,6 +45,9 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		}
 		if len(s.turn.processed) == 0 {
 			return nil
+		}
+		if first {
+			s.advanceMerges() // the ticks of a region with one peer have no effects, so Done isn't called
 		}
 		s.finishTurn() // the Ready of the peers had no effects
 	}
