@@ -288,6 +288,11 @@ func (w *world) changePeer(h *history) {
 }
 
 func (n *node) changePeer(h *history, kind raft.ConfChangeType, peer region.Peer) *request {
+	// A known limit: if one of two voters is removed and destroyed, and the other one loses that commit index, no quorum is left
+	// (handout 3ba, question 1). So such a voter is demoted first.
+	if voters := h.last().conf.Voters; kind == raft.ConfChangeRemoveNode && len(voters) == 2 && slices.Contains(voters, peer.ID) {
+		kind = raft.ConfChangeAddLearner
+	}
 	var impossible *refusal
 	rc, peers := n.context(h), n.known(h).Peers
 	clash := slices.ContainsFunc(peers, func(p region.Peer) bool { return (p.ID == peer.ID) != (p.StoreID == peer.StoreID) })
@@ -525,7 +530,7 @@ func Snapshot(w *world) {
 	s := explain.Pick(w.c, h.last(), explain.Pick(w.c, h.states...))
 	from, term, ok := w.newestLeader(h)
 	to, member := s.PeerOn(w.victim.ID)
-	if !ok || !member {
+	if !ok || !member || s.merging != nil { // a frozen region sends no snapshot
 		return
 	}
 	w.sayf("store %d receives a snapshot at %d/%d of %v", to.StoreID, s.entry.Index, s.entry.Term, s)
