@@ -222,7 +222,8 @@ func (n *node) checkMessage(m *replica.Message) {
 			_, merge := c.(command.PrepareMerge)
 			return (split || merge) && e.Type == raft.EntryNormal && e.Index > v.Applied.Index
 		}
-		if r.Type == raft.MsgTimeoutNow || r.Term > v.Term || slices.ContainsFunc(r.Entries, endsLease) {
+		// One of two voters needs this peer's vote, and the same turn may leave this peer as the only voter.
+		if r.Type == raft.MsgTimeoutNow && len(h.last().conf.Voters) > 2 || r.Term > v.Term || slices.ContainsFunc(r.Entries, endsLease) {
 			n.check(false, "2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
 		}
 	}
