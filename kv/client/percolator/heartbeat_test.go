@@ -20,9 +20,13 @@ type lockedCluster struct {
 	core       *Transaction
 	prewrites  int
 	heartbeats int
+	lastTS     uint64
 }
 
-func (c *lockedCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
+func (c *lockedCluster) Timestamp(context.Context) (uint64, error) {
+	c.lastTS++
+	return c.lastTS, nil
+}
 
 func (c *lockedCluster) Now() time.Time { return time.Time{} }
 
