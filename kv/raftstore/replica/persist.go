@@ -47,6 +47,15 @@ func (r *Replica) ensureLogExists(w *Work) {
 	}
 }
 
+// claimLog makes a peer without data the owner of a log that an older peer has left. It must do so before its first promise: it has
+// inherited that peer's term and vote, so raft may have nothing to write.
+func (r *Replica) claimLog(w *Work) {
+	if r.logged && !r.Initialized() && r.owner != r.peer.ID {
+		r.ensureLogExists(w)
+		w.Durability = engine.Synced
+	}
+}
+
 // appendEntries appends entries to the log, if there are any.
 func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	if len(entries) == 0 {

@@ -59,6 +59,9 @@ func (r *Replica) advance(w *Work) error {
 // and Work.Deferred. The list is settled first, and then each message gets its fields.
 func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	r.wakeMembers(w)
+	if len(w.Deferred) > deferred {
+		r.claimLog(w)
+	}
 	w.Immediate, w.Deferred = r.withholdAcks(w.Immediate, immediate), r.withholdAcks(w.Deferred, deferred)
 	for _, messages := range [][]Message{w.Immediate[immediate:], w.Deferred[deferred:]} {
 		r.addRange(messages)

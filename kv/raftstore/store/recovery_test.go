@@ -183,6 +183,17 @@ func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
 }
 
+// Peer 99 repeats the vote that it has inherited from peer 24, so its hard state doesn't change.
+func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
+	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
+	require.True(t, askForVote(s, 1, 24, 1))
+	s.Restart(storetest.LoseUnsynced)
+	require.True(t, askForVote(s, 1, 99, 3))
+	s.Restart(storetest.LoseUnsynced)
+	assert.False(t, askForVote(s, 1, 24, 1), "peer 24 was removed before peer 99 was added")
+	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
+}
+
 func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{Spares: 1})
