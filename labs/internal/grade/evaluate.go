@@ -180,13 +180,25 @@ func crashMessage(e execution, p place) (string, bool) {
 	for _, m := range panicLine.FindAllStringSubmatchIndex(e.output, -1) {
 		rest := e.output[m[1]:]
 		if strings.Contains(rest, "\ngoroutine ") || strings.Contains(rest, "\nruntime stack:") {
-			return recovered.ReplaceAllString(e.output[m[0]:m[1]], "") + p.at(rest), true
+			return recovered.ReplaceAllString(e.output[m[0]:m[1]], "") + p.at(rest) + stepsBeforePanic(e), true
 		}
 	}
 	if e.signal != "" {
 		return "the process was ended by a signal: " + e.signal, true
 	}
 	return "", false
+}
+
+// stepsBeforePanic returns the steps and the replay command that a generated test logs last before it lets a panic through, as a
+// suffix of a message.
+func stepsBeforePanic(e execution) string {
+	if len(e.blocks) == 0 {
+		return ""
+	}
+	if last := e.blocks[len(e.blocks)-1].text; replayLine.MatchString(last) && strings.Contains(last, "\n") {
+		return "\n" + last
+	}
+	return ""
 }
 
 // failureMessage returns the reason that the test gave, or how its process ended.

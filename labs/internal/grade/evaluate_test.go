@@ -65,6 +65,11 @@ func TestEvaluate(t *testing.T) {
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30",
 		},
+		"a panic in a generated case": {
+			execution{transcript: transcript{blocks: []block{{text: "done: put a\nreplay: labs test"}}}, output: referencePanic, exit: 2}, Crashed,
+			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
+				"called from kv/engine/badger/open.go:30\ndone: put a\nreplay: labs test",
+		},
 		"no memory": {
 			execution{output: "fatal error: runtime: out of memory\n\nruntime stack:\n", exit: 2}, Crashed, "out of memory",
 		},

@@ -227,7 +227,11 @@ func (g *generator) move() {
 		case "Last":
 			moved, w.at = w.last(), len(w.pairs)-1
 		default:
-			key, seek := explain.Input(g.bound()), w.it.SeekGE
+			target := g.bound()
+			if w.at >= 0 && w.at < len(w.pairs) && g.c.OneIn(3) {
+				target = w.pairs[w.at].k // where it is already
+			}
+			key, seek := explain.Input(target), w.it.SeekGE
 			w.at, _ = slices.BinarySearchFunc(w.pairs, string(key), func(p pair, key string) int { return strings.Compare(p.k, key) })
 			if name == "SeekLT" {
 				w.at, seek = w.at-1, w.it.SeekLT

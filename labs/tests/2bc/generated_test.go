@@ -13,7 +13,7 @@ import (
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage:  "2bc",
-		Rules:  []explain.Rule{newest, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, linearizable},
-		Events: []m.Event{m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot},
+		Rules:  []explain.Rule{newest, confirmed, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, readerRule, linearizable},
+		Events: []m.Event{m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot, m.ChangePeer},
 	}.Run(t)
 }

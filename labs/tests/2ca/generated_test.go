@@ -13,7 +13,8 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ca", Spares: 1,
-		Rules:  []explain.Rule{sends, oneAtATime, goesOn, onlyForward, replaces, answers, compacts, own, together},
-		Events: []h.Event{h.Compact, h.Compact, h.Compact, h.Compact, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Unreachable},
+		Rules: []explain.Rule{sends, oneAtATime, goesOn, onlyForward, replaces, answers, compacts, own, together},
+		Events: []h.Event{h.Compact, h.Compact, h.Compact, h.Compact, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure, h.Unreachable,
+			h.Snapshot, h.Snapshot, h.Snapshot},
 	}.Run(t)
 }

@@ -16,6 +16,6 @@ func TestGeneratedEffects(t *testing.T) {
 		Rules: []explain.Rule{possible, sameEverywhere, oneWins, created, neverReturns, nothingLeft, logGoesLast, answered,
 			silentLearns, together},
 		Events: []m.Event{m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.ReplacePeer,
-			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split},
+			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split, m.Drain},
 	}.Run(t)
 }

@@ -15,6 +15,6 @@ func TestGeneratedEffects(t *testing.T) {
 		Stage: "3bb",
 		Rules: []explain.Rule{possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together},
 		Events: []m.Event{m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
-			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages},
+			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages, m.Overtake, m.Overtake},
 	}.Run(t)
 }

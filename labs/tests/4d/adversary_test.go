@@ -94,6 +94,8 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
 	switch conflict, ok := errors.AsType[*txn.WriteConflictError](a.failure); {
+	case a.failure == nil && a.unanswered:
+		a.Check(err == nil, "no error: the request that got no answer may still arrive, so the client doesn't give up", "%s", explain.Error(err))
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
 	case ok && conflict.StartTS == 0:

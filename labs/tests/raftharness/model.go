@@ -51,7 +51,11 @@ type leadership struct {
 	revoked       bool
 	roundAt       map[uint64]int // the tick at which each round was sent
 	leaseUntil    [maxNodes]int  // by the responses of each member
+	responders    map[batch]set  // the members that have responded since each batch of reads arrived
 }
+
+// batch names forwarded reads.
+type batch struct{ from, number uint64 }
 
 // expected is a message that the next Ready must have, or may have if rules is empty.
 type expected struct {
@@ -173,6 +177,9 @@ func (m *member) receive(msg raft.Message) {
 		if m.apply(); m.cfg.AsyncStorage {
 			m.reportApplied(m.applied)
 		}
+	}
+	if msg.Type == raft.MsgReadIndex && m.leads() {
+		m.responders[batch{msg.From, msg.Context}] |= setOf(m.id)
 	}
 	var err error
 	m.do(func() string { return rafttest.FormatMessage(&msg) }, func() { err = m.node.Step(msg) }, func() {
@@ -313,6 +320,9 @@ func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 func (m *member) responded(msg *raft.Message) {
 	if at, ok := m.roundAt[msg.Context]; ok {
 		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], at+electionTicks*8/10)
+	}
+	for b := range m.responders {
+		m.responders[b] |= setOf(msg.From)
 	}
 	m.probing &^= setOf(msg.From)
 	want, got := progressIn(&m.before, msg.From), progressIn(&m.now, msg.From)
@@ -479,7 +489,7 @@ func (m *member) compareRole() {
 		m.check(m.vote == m.id && m.conf.quorum(m.yes|self), "2aa.4 3ab.6", "no leader: it has the votes of %v only", m.yes|self)
 		m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
 		m.leaders[m.term] = m.id
-		m.leadership = leadership{termStart: m.last() + 1, roundAt: map[uint64]int{}}
+		m.leadership = leadership{termStart: m.last() + 1, roundAt: map[uint64]int{}, responders: map[batch]set{}}
 		m.push(raft.Entry{})
 	case role == raft.StateCandidate, role == raft.StatePreCandidate:
 		if role != was {

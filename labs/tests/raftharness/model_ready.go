@@ -170,6 +170,10 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		case raft.MsgReadIndex:
 			m.check(m.batches[msg.Context] == 0 || m.batches[msg.Context] == m.startID, "5c.3", "a batch number that it didn't use before its restart")
 			m.batches[msg.Context] = m.startID
+		case raft.MsgReadIndexResp:
+			if responders, ok := m.responders[batch{msg.To, msg.Context}]; ok && m.leads() && !m.changed && m.cfg.ReadMode != raft.ReadLease {
+				m.check(m.conf.quorum(responders), "5c.3", "no %v: no quorum has responded since the request arrived", (*message)(msg))
+			}
 		case raft.MsgProp:
 			for _, e := range msg.Entries {
 				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e), "5a.2",

@@ -348,6 +348,21 @@ func Compact(w *world) {
 	}
 }
 
+// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may have the entries, and not know that
+// they are committed.
+func Snapshot(w *world) {
+	from, to := w.leader(), w.anyNode()
+	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) || from.applied == 0 {
+		w.sayf("nothing happens")
+		return
+	}
+	meta := raft.SnapshotMetadata{Index: from.applied, Term: w.committed[from.applied].Term, ConfState: from.appliedConf}
+	msg := raft.Message{Type: raft.MsgSnap, From: from.id, To: to.id, Term: from.term,
+		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
+	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
+	to.receive(msg)
+}
+
 // Transfer requests a leadership transfer.
 func Transfer(w *world) {
 	m, to := w.mostlyLeader(), w.anyNode().id

@@ -38,7 +38,8 @@ type node struct {
 	filesAt         time.Duration
 
 	promised map[uint64]promise
-	gone     map[uint64]uint64 // peers up to this id are destroyed
+	sent     map[uint64]raftlog.Position // of the last split or PrepareMerge that it has sent
+	gone     map[uint64]uint64           // peers up to this id are destroyed
 }
 
 type record struct {
@@ -50,6 +51,7 @@ type record struct {
 type promise struct {
 	peer              region.Peer
 	term, vote, acked uint64
+	round             uint64 // of heartbeats: the newest one that it has begun or confirmed
 }
 
 // destroyed reports whether a view is the last one of its peer.
@@ -114,6 +116,14 @@ func (n *node) before(e store.Effect) {
 	case store.Send:
 		for i := range e.Messages {
 			n.checkMessage(&e.Messages[i])
+		}
+	case store.Publish:
+		for i := range e.Views {
+			if v, old := &e.Views[i], n.Views[e.Views[i].Region.ID]; n.has("2bc.11") && len(old.Region.Peers) > 0 {
+				same := old.Installs == v.Installs && old.Region.Epoch == v.Region.Epoch
+				n.check(v.Removed || old.Unchanged(v) == same, "2bc.11", "Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
+					same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
+			}
 		}
 	case store.WriteLog:
 		n.check(!slices.ContainsFunc(n.Effects[1:], storetest.Is[store.WriteLog]), "2ba.9", "one write to the log in a turn")
@@ -207,29 +217,40 @@ func (n *node) checkMessage(m *replica.Message) {
 	case r.Type == raft.MsgAppResp && !r.Reject:
 		made.acked = r.Index
 	}
+	if r.Type == raft.MsgApp || r.Type == raft.MsgHeartbeat || r.Type == raft.MsgAppResp || r.Type == raft.MsgHeartbeatResp {
+		made.round = r.Context
+	}
 	if log, ok := n.durableLogs[m.RegionID]; !made.keptBy(&log) && (ok || m.From.ID > n.gone[m.RegionID]) {
 		n.failf("2ba.7 2cc.7 3bb.10", fmt.Sprintf("[%s] leaves when its term, vote and entries are durable", storetest.FormatMessage(m)),
 			"durable are %s, and the entries up to %d", storetest.FormatHard(log.Hard), log.Last.Index)
 	}
 	if p.term == r.Term {
-		p.vote, p.acked = max(p.vote, made.vote), max(p.acked, made.acked)
+		p.vote, p.acked, p.round = max(p.vote, made.vote), max(p.acked, made.acked), max(p.round, made.round)
 		n.promised[m.RegionID] = p
 	}
-	if v := n.Views[m.RegionID]; v.LeaseUntil > n.Clock() {
-		endsLease := func(e raft.Entry) bool {
-			c, _ := command.Decode(e.Data)
-			_, split := c.(command.Split)
-			_, merge := c.(command.PrepareMerge)
-			return (split || merge) && e.Type == raft.EntryNormal && e.Index > v.Applied.Index
+	for _, e := range r.Entries {
+		c, _ := command.Decode(e.Data)
+		switch c.(type) {
+		case command.Split, command.PrepareMerge:
+			if last := n.sent[m.RegionID]; e.Type == raft.EntryNormal && (r.Term > last.Term || e.Index > last.Index) {
+				n.sent[m.RegionID] = raftlog.Position{Index: e.Index, Term: r.Term}
+			}
 		}
-		// One of two voters needs this peer's vote, and the same turn may leave this peer as the only voter.
-		if r.Type == raft.MsgTimeoutNow && len(h.last().conf.Voters) > 2 || r.Term > v.Term || slices.ContainsFunc(r.Entries, endsLease) {
-			n.check(false, "2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
-		}
+	}
+	// One of two voters needs this peer's vote, and the same turn may leave this peer as the only voter.
+	if v := n.Views[m.RegionID]; v.LeaseUntil > n.Clock() &&
+		(r.Type == raft.MsgTimeoutNow && len(h.last().conf.Voters) > 2 || r.Term > v.Term || n.mayLoseKeys(&v)) {
+		n.check(false, "2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
 	}
 	if m.Incarnation != 0 {
 		n.checkHibernation(m)
 	}
+}
+
+// mayLoseKeys reports whether the leader has sent a split or a PrepareMerge that the view doesn't show yet.
+func (n *node) mayLoseKeys(v *replica.View) bool {
+	sent := n.sent[v.Region.ID]
+	return sent.Term == v.Term && sent.Index > v.Applied.Index
 }
 
 // checkHibernation checks the last append of a leader that hibernates.
@@ -377,7 +398,7 @@ func (n *node) checkData(byLoop bool) {
 		case s == nil && got != cell{}:
 			n.failf("2cc.10 3ba.9 3bb.9 5d.4", fmt.Sprintf("no key %s: it is in none of its regions", keys[k]), "%q in %v", got, families)
 		case s != nil && got != s.data[k]:
-			n.failf("2bb.9 2cc.4 3ba.9 3bc.5 5d.2", fmt.Sprintf("after entry %s of region %d, the key %s has %q in %v",
+			n.failf("2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2", fmt.Sprintf("after entry %s of region %d, the key %s has %q in %v",
 				storetest.FormatEntry(&s.entry), s.ID, keys[k], s.data[k], families), "%q", got)
 		}
 	}
@@ -429,9 +450,11 @@ func (n *node) checkView(v *replica.View) {
 		h.leaders[v.Term] = v.Peer
 	}
 	n.check(v.LeaseUntil == 0 || v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed, "2bc.8 3ba.11", "no lease for region %d", id)
+	n.check(v.LeaseUntil == 0 || !n.mayLoseKeys(v), "3bb.8 3bc.3", "no lease for region %d until entry %d is applied", id, n.sent[id].Index)
 	switch header := n.installing(id); {
 	case header != nil && v.Installing:
-		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7", "from the snapshot's acceptance on, the peer has its region: %v", header.Region)
+		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7", "from the snapshot's acceptance on, the peer has its epoch %v",
+			header.Region.Epoch)
 	case !v.Installing && len(v.Region.Peers) > 0:
 		s := n.stateAt(id, v.Applied.Index)
 		n.check(n.hasApplied(id, v.Applied.Index) && s.entry.Term == v.Applied.Term, "2ba.10 2bc.10 5d.1",

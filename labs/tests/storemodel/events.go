@@ -164,7 +164,7 @@ func Write(w *world) {
 			b.Delete(cf, []byte(explain.Pick(w.c, keys[:]...)))
 		}
 		n.write(h, rc, term, b)
-		w.story[len(w.story)-1] += odd
+		w.add(odd)
 	}
 }
 
@@ -208,7 +208,7 @@ func Read(w *world) {
 	n := w.asked(w.region)
 	rc, odd := n.oddContext(w.region)
 	n.read(w.region, rc, false)
-	w.story[len(w.story)-1] += odd
+	w.add(odd)
 }
 
 // ReplicaRead reads the region on any store.
@@ -216,24 +216,44 @@ func ReplicaRead(w *world) {
 	n := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...))
 	rc, odd := n.oddContext(w.region)
 	n.read(w.region, rc, true)
-	w.story[len(w.story)-1] += odd
+	w.add(odd)
 }
 
 func (n *node) read(h *history, rc store.RequestContext, anyReplica bool) *request {
 	name := fmt.Sprint(map[bool]string{true: "replica "}[anyReplica], "read of region ", rc.RegionID)
 	r := n.request(name, rc, anyReplica, nil, func(id uint64) store.Event { return store.Read{ID: id, RequestContext: rc, AnyReplica: anyReplica} })
-	seen := n.seen
+	seen, before := n.seen, n.promised[rc.RegionID]
 	r.answered = func(a *replica.Answer) {
 		if i := slices.IndexFunc(h.states, func(s *state) bool { return s.Epoch == rc.Epoch }); a.Err == nil {
 			n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
 			n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.states[i].Range, &seen)
+			n.check(anyReplica || n.cfg.Raft.ReadMode == raft.ReadLease || n.confirmedAfter(h, before), "2bc.2",
+				"%s waits for a round of heartbeats that begins after its arrival", r.Name)
 		}
 	}
 	return r
 }
 
-// Cancel cancels the oldest or the newest request that has no answer.
+// confirmedAfter reports whether another store has confirmed a later round than that of old, or may not have had to.
+func (n *node) confirmedAfter(h *history, old promise) bool {
+	return slices.ContainsFunc(h.states, func(s *state) bool { return len(s.conf.Voters) == 1 }) ||
+		slices.ContainsFunc(n.nodes, func(o *node) bool {
+			p := o.promised[h.last().ID]
+			return o != n && (p.term > old.term || p.term == old.term && p.round > old.round)
+		})
+}
+
+// Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose messages are under way, and the client
+// may try again at once.
 func Cancel(w *world) {
+	if ask := explain.Pick(w.c, nil, Read, Write); ask != nil {
+		ask(w)
+		w.add("; then only 1 turn")
+		w.run(1)
+		if w.c.OneIn(2) {
+			defer ask(w)
+		}
+	}
 	var pending []*request
 	for id := range uint64(len(w.requests)) {
 		if r := w.requests[id+1]; !r.Answered() && r.starts == r.node.starts {
@@ -318,8 +338,10 @@ func refuseWith(rules string, want error) *refusal {
 }
 
 // ReplacePeer removes the region's peer from a store, if it has one, and adds a new one there.
-func ReplacePeer(w *world) {
-	h := w.region
+func ReplacePeer(w *world) { w.replacePeer(w.region, 0, 1, 3) }
+
+// replacePeer ends with one of the given numbers of ticks.
+func (w *world) replacePeer(h *history, waits ...int) {
 	n, s := w.leader(h), h.last()
 	if n == nil || n == w.victim {
 		return
@@ -329,10 +351,71 @@ func ReplacePeer(w *world) {
 		w.run(untilIdle)
 	}
 	n.changePeer(h, explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode), w.newPeer(w.victim.ID))
-	ticks := explain.Pick(w.c, 0, 1, 3)
-	w.story[len(w.story)-1] += fmt.Sprintf("; %d ticks", ticks)
+	ticks := explain.Pick(w.c, waits...)
+	w.add("; " + count(ticks, "tick"))
 	w.run(untilIdle)
 	w.tick(ticks)
+}
+
+// Drain removes the peers of all regions from a store, one after the other, so that their destructions overlap.
+func Drain(w *world) {
+	if w.c.OneIn(2) {
+		Slow(w)
+	}
+	for _, h := range w.live() {
+		if peer, member := h.last().PeerOn(w.victim.ID); member && w.leader(h) != nil {
+			w.leader(h).changePeer(h, raft.ConfChangeRemoveNode, peer)
+			w.add("; 1 tick")
+			w.tick(1)
+		}
+	}
+	Idle(w)
+}
+
+// Overtake lets a split overtake the first snapshot of a new peer. So the new regions have a life on its store before it applies the
+// split: they get peers without data, which may vote, be replaced, or restart.
+func Overtake(w *world) {
+	h, n := w.region, w.victim
+	if w.leader(h) == nil || w.leader(h) == n || len(h.last().splitKeys()) == 0 {
+		return
+	}
+	w.leader(h).write(h, w.leader(h).context(h), 0, w.batchFor(h.last()))
+	isolated, noSnapshots := link{store: n.ID, delivery: storetest.Drop}, link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
+	w.cut(noSnapshots)
+	w.replacePeer(h, 3)
+	before, known := h.last(), len(w.ids)
+	if w.c.OneIn(2) {
+		w.cut(isolated)
+	}
+	w.split(h)
+	w.run(untilIdle)
+	w.cut(noSnapshots)
+	w.add("; 1 tick")
+	w.tick(1)
+	for _, id := range w.ids[known:] {
+		if w.c.OneIn(3) {
+			w.replacePeer(w.regions[id], 3)
+		}
+	}
+	if w.c.OneIn(2) {
+		w.sayf("store %d restarts", n.ID)
+		n.Crash(storetest.KeepAll)
+		n.start()
+		FirstMessages(w)
+		w.run(untilIdle)
+	}
+	w.cut(isolated)
+	w.snapshot(h, before)
+	w.run(untilIdle)
+	CatchUp(w)
+	w.add("; then only 1 turn")
+	w.run(1) // the next turn applies the split
+	for _, m := range w.Sent {
+		if m.Raft.Type == raft.MsgVote && m.To.StoreID == n.ID && slices.Contains(w.ids[known:], m.RegionID) {
+			w.sayf("late or again: %s", storetest.FormatMessage(&m))
+			w.Deliver(m)
+		}
+	}
 }
 
 // Split splits the region at one or two keys. The split may be impossible.
@@ -411,7 +494,7 @@ func Merge(w *world) {
 
 func tick(w *world) {
 	ticks := explain.Pick(w.c, 1, 1, 2, electionTicks, 2*electionTicks)
-	w.sayf("%d ticks", ticks)
+	w.sayf("%s", count(ticks, "tick"))
 	w.tick(ticks)
 }
 
@@ -424,13 +507,21 @@ func Idle(w *world) {
 
 func cut(w *world) {
 	l := link{store: explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID, delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold)}
-	what := "all messages"
 	switch w.c.IntN(4) {
 	case 2:
 		l.region = w.region.last().ID
-		what = fmt.Sprint("the messages of region ", l.region)
 	case 3:
 		l.kind = explain.Pick(w.c, raft.MsgApp, raft.MsgAppResp, raft.MsgHeartbeatResp, raft.MsgSnap, raft.MsgReadIndexResp)
+	}
+	w.cut(l)
+}
+
+func (w *world) cut(l link) {
+	what := "all messages"
+	switch {
+	case l.region != 0:
+		what = fmt.Sprint("the messages of region ", l.region)
+	case l.kind != 0:
 		what = fmt.Sprint("each ", l.kind)
 	}
 	w.sayf("the network %s %s from and to store %d, and no others", map[bool]string{true: "loses", false: "delays"}[l.delivery == storetest.Drop],
@@ -527,7 +618,10 @@ func (w *world) newestLeader(h *history) (leader region.Peer, term uint64, ok bo
 // Snapshot gives a store a snapshot that it hasn't asked for: of the region's newest state, or of an earlier one.
 func Snapshot(w *world) {
 	h := explain.Pick(w.c, w.region, w.regions[explain.Pick(w.c, w.ids...)])
-	s := explain.Pick(w.c, h.last(), explain.Pick(w.c, h.states...))
+	w.snapshot(h, explain.Pick(w.c, h.last(), explain.Pick(w.c, h.states...)))
+}
+
+func (w *world) snapshot(h *history, s *state) {
 	from, term, ok := w.newestLeader(h)
 	to, member := s.PeerOn(w.victim.ID)
 	if !ok || !member || s.merging != nil { // a frozen region sends no snapshot

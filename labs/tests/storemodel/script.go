@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -59,7 +60,7 @@ func (s Script) Run(t *testing.T) {
 			said := len(w.story)
 			explain.Pick(c, events...)(w)
 			if turns != untilIdle && len(w.story) > said {
-				w.story[len(w.story)-1] += fmt.Sprintf("; only %d turns follow", turns)
+				w.add("; then only " + count(turns, "turn"))
 			}
 			w.run(turns)
 		}
@@ -120,7 +121,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 			cfg.Raft, cfg.Limits, cfg.HibernateTicks = w.cfg.Raft, w.cfg.Limits, w.cfg.HibernateTicks
 			cfg.AsyncApply, cfg.AsyncLogWrites = w.cfg.AsyncApply, w.cfg.AsyncLogWrites
 		}}
-	w.sayf("%d regions on %d stores, and an empty store", options.Regions, stores)
+	w.sayf("%s on %s, and an empty store", count(options.Regions, "region"), count(stores, "store"))
 	for i, on := range []bool{w.cfg.Raft.ReadMode == raft.ReadLease, w.cfg.Limits.CompactEntries > 0, w.cfg.AsyncApply, w.cfg.AsyncLogWrites} {
 		if on {
 			w.story[0] += [...]string{"; leases", "; short logs", "; AsyncApply", "; AsyncLogWrites"}[i]
@@ -138,7 +139,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 		w.create(first, region.Region{})
 	}
 	for _, s := range w.Stores {
-		w.nodes = append(w.nodes, &node{world: w, Store: s, promised: map[uint64]promise{}})
+		w.nodes = append(w.nodes, &node{world: w, Store: s, promised: map[uint64]promise{}, sent: map[uint64]raftlog.Position{}})
 		w.nodes[s.ID-1].started()
 	}
 	w.victim, w.region = w.nodes[stores-1], w.regions[1]
@@ -150,6 +151,22 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 func (w *world) sayf(format string, args ...any) {
 	w.story = append(w.story, fmt.Sprintf(format, args...))
 	w.c.Logf("%s", w.story[len(w.story)-1])
+}
+
+// add appends a text to the last step.
+func (w *world) add(text string) {
+	if text != "" {
+		w.story[len(w.story)-1] += text
+		w.c.Logf("    %s", strings.TrimLeft(text, ",; "))
+	}
+}
+
+// count returns "1 tick" or "2 ticks".
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
 }
 
 // focus restarts the stores that have just crashed, and may turn to another store or region.
@@ -421,6 +438,10 @@ func (w *world) hibernate() {
 			return // the slow version never hibernates
 		}
 	}
+	if w.c.OneIn(2) {
+		w.silence()
+		return
+	}
 	busy := explain.Pick(w.c, w.live()...)
 	n := w.leader(busy)
 	w.sayf("region %d gets a read before each tick", busy.last().ID)
@@ -447,6 +468,70 @@ func (w *world) hibernate() {
 		return nil, ""
 	})
 	n.start()
+}
+
+// silence cuts the followers of hibernating regions off from their leaders, and disturbs some of them. Each voter must campaign as if
+// it had ticked since its leader's last sign of life. Heartbeats of stores count as such, but only while the follower hibernates.
+func (w *world) silence() {
+	type follower struct {
+		region *history
+		peer   region.Peer
+		heard  int // the tick of the last sign of life
+	}
+	const ticks = 3 * electionTicks
+	heard, lost := 0, "all messages"
+	if w.c.OneIn(2) {
+		heard, lost = ticks, "all messages but the heartbeats of stores"
+	}
+	var followers []*follower
+	for _, h := range w.live() {
+		for _, p := range h.last().Peers {
+			if p.StoreID != w.leader(h).ID && slices.Contains(h.last().conf.Voters, p.ID) {
+				followers = append(followers, &follower{h, p, heard})
+			}
+		}
+	}
+	w.sayf("from now on the network loses %s", lost)
+	w.Network = func(m *replica.Message) storetest.Delivery {
+		if heard > 0 && m.IsStoreHeartbeat() {
+			return storetest.Deliver
+		}
+		return storetest.Drop
+	}
+	from := len(w.Sent)
+	for now := 0; now < ticks && followers != nil; now++ {
+		if f := explain.Pick(w.c, followers...); now < electionTicks && w.c.OneIn(2) {
+			w.disturb(f.region, f.peer)
+			w.add(", after " + count(now, "tick"))
+			f.heard = min(f.heard, now)
+			w.run(untilIdle)
+		}
+		w.tick(1)
+		for _, f := range followers {
+			campaigns := func(m replica.Message) bool { return m.From == f.peer && m.Raft.Type == raft.MsgPreVote }
+			w.nodes[f.peer.StoreID-1].check(now+1 != f.heard+2*electionTicks || slices.ContainsFunc(w.Sent[from:], campaigns), "5e.6",
+				"after %d ticks, peer %d of region %d has campaigned: its timeout is over", now+1, f.peer.ID, f.region.last().ID)
+		}
+	}
+	w.Network = w.deliver
+}
+
+// disturb gives a follower a request or a message that wakes it, and is no sign of life of its leader.
+func (w *world) disturb(h *history, to region.Peer) {
+	n, s := w.nodes[to.StoreID-1], h.last()
+	kind := explain.Pick(w.c, 0, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
+	if kind == 0 {
+		n.read(h, n.context(h), false)
+		return
+	}
+	from := explain.Pick(w.c, slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == to })...)
+	m := replica.Message{RegionID: s.ID, From: from, To: to, Epoch: s.Epoch,
+		Raft: raft.Message{Type: kind, From: from.ID, To: to.ID, Term: n.View(s.ID).Term}}
+	if kind == raft.MsgPreVote {
+		m.Raft.Term, m.Raft.Index, m.Raft.LogTerm = m.Raft.Term+1, s.entry.Index, s.entry.Term
+	}
+	w.sayf("%s", storetest.FormatMessage(&m))
+	w.Deliver(m)
 }
 
 // has reports whether the stage has this rule.
