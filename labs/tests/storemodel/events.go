@@ -387,7 +387,9 @@ func Overtake(w *world) {
 	if w.c.OneIn(2) {
 		w.cut(isolated)
 	}
-	w.split(h)
+	if at := before.splitKeys(); len(at) > 0 {
+		w.asked(h).split(h, at[:min(len(at), explain.Pick(w.c, 1, 2, 2, 3))])
+	}
 	w.run(untilIdle)
 	w.cut(noSnapshots)
 	w.add("; 1 tick")
