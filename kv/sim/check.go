@@ -42,11 +42,11 @@ func (p *process) checkSent(m *replica.Message) {
 	}
 	r := p.replica(m.RegionID)
 	r.checkNotRemoved(m.From.ID, "sends a message")
-	r.peer = m.From.ID
 	msg, hard := &m.Raft, r.durable.hard
 	if msg.Type == raft.MsgPreVote || msg.Type == raft.MsgPreVoteResp {
-		return
+		return // it promises nothing, so its sender may have no log yet
 	}
+	r.peer = m.From.ID
 	if msg.Type == raft.MsgVoteResp && !msg.Reject {
 		r.model().recordVote(r, msg)
 	}

@@ -23,7 +23,7 @@ type replicaState struct {
 	p  *process
 	id uint64 // of the region
 
-	peer    uint64     // the peer that sent the last message, or was found at the start
+	peer    uint64     // the peer that made the last promise, or was found at the start
 	durable durable    // survives every crash
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
