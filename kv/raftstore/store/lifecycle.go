@@ -197,12 +197,13 @@ func (s *Store) targetMayCommit(m *replica.Merging) bool {
 }
 
 // lacksSplit reports whether holder, a region that has keys of p, may have been split off from the target after the merge, while
-// the target's peer here has applied neither the merge nor the split. It assumes so if holder has a member on this store, and a
-// local peer other than p, whose region still exists, may lag.
+// the target's peer here has applied neither the merge nor the split. It assumes so if a local peer other than p, whose region still
+// exists, may lag. That holds even if holder has left this store: the target's peer must apply the merge all the same. Then only
+// peers that wait for no keys count, so that two stale peers don't keep each other.
 func (s *Store) lacksSplit(p *peer, holder *region.Region) bool {
 	_, member := holder.PeerOn(s.cfg.StoreID)
-	return member && slices.ContainsFunc(s.peers, func(o *peer) bool {
-		return o != p && !o.unknown && o.blockedBy != p.RegionID() && o.MayLag()
+	return slices.ContainsFunc(s.peers, func(o *peer) bool {
+		return o != p && !o.unknown && o.MayLag() && (o.blockedBy == 0 || member && o.blockedBy != p.RegionID())
 	})
 }
 

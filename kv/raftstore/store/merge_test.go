@@ -150,6 +150,22 @@ func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 	assert.Equal(t, "default: a=1 b=2", late.Pairs())
 }
 
+// The target's peer has to apply the merge even if the source's keys have moved on to other stores.
+func TestSourceStaysAfterItsKeysHaveLeftTheStore(t *testing.T) {
+	c, leader := newMergeCluster(t, storetest.Options{Regions: 3})
+	late := c.Store(3)
+	c.Isolate(late)
+	c.MustSucceed(leader.Merge(2, 1))
+	c.MustSucceed(leader.Split(1, "b"))
+	c.Tick(120)
+	holder := leader.View(4).Region
+	holder.Peers = holder.Peers[:2]
+	late.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{holder}})
+	c.Heal()
+	c.Tick(20)
+	assert.Equal(t, `["", "b")`, ranges(late)[1])
+}
+
 // A crash between any two effects while a snapshot of the target replaces the source.
 func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
