@@ -72,6 +72,7 @@ type virtualCluster struct {
 
 	mu               sync.Mutex // guards all below
 	schedulerOptions scheduler.Options
+	timestampsBelow  time.Time // how far recoveries and restarts have moved the timestamps ahead
 	scheduler        *scheduler.Server
 	schedulerSockets *sockets
 }
@@ -138,6 +139,7 @@ func (c *virtualCluster) startScheduler() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.scheduler, c.schedulerSockets, c.schedulerOptions.Recover = s, sockets, nil
+	c.timestampsBelow = c.timestampsBelow.Add(4 * time.Second) // each start skips the window that its predecessor has saved
 }
 
 func (c *virtualCluster) stopScheduler() {
@@ -151,8 +153,10 @@ func (c *virtualCluster) stopScheduler() {
 func (c *virtualCluster) loseSchedulerRecords() {
 	c.stopScheduler()
 	c.schedulerOptions.Member = scheduler.NewMemory("http://" + schedulerAddr)
-	// Timestamps may be ahead of the clock by the window that the scheduler saves at a time.
-	c.schedulerOptions.Recover = &scheduler.Recovery{ClusterID: c.scheduler.ClusterID(), After: time.Now().Add(time.Minute)}
+	if byDefault := time.Now().Add(time.Minute); c.timestampsBelow.Before(byDefault) { // otherwise it takes --recover-after
+		c.timestampsBelow = byDefault
+	}
+	c.schedulerOptions.Recover = &scheduler.Recovery{ClusterID: c.scheduler.ClusterID(), After: c.timestampsBelow}
 }
 
 func (c *virtualCluster) currentScheduler() *scheduler.Server {
