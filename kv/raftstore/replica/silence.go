@@ -24,6 +24,7 @@ const leaderlessElections = 10
 // silence is what a peer knows about its leader.
 type silence struct {
 	ticks   int    // since this peer led or heard from a leader
+	frozen  int    // ticks since this peer has applied PrepareMerge; 0 if it is not frozen
 	timeout bool   // another election timeout has passed since then
 	confVer uint64 // the highest ConfVer that this peer received while it had no data; it was a member at that ConfVer
 }
@@ -32,6 +33,9 @@ func (r *Replica) tickSilence() {
 	r.silence.ticks++
 	if r.node.IsLeader() {
 		r.silence.ticks = 0
+	}
+	if r.silence.frozen++; r.Merging() == nil {
+		r.silence.frozen = 0
 	}
 	r.silence.timeout = r.silence.timeout || r.silence.ticks > 0 && r.silence.ticks%r.cfg.Raft.ElectionTicks == 0
 }
@@ -71,11 +75,13 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 }
 
 // ReplacedBy reports whether this peer's region was merged into another one while this store was away: the peer has long had no
-// leader, and holders, sorted by key, are other regions with newer versions that cover its whole range.
+// leader, and holders, sorted by key, are other regions with newer versions that cover its whole range. A peer that has long been
+// frozen counts, too: if the target has left several stores before they applied the merge, their peers still elect leaders.
 //
 // The region may still exist with other keys. Then this peer lags far behind, and destroying it costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
-	if !r.Leaderless() || !r.Initialized() {
+	longFrozen := r.removed == nil && r.silence.frozen > leaderlessElections*r.cfg.Raft.ElectionTicks
+	if !r.Leaderless() && !longFrozen || !r.Initialized() {
 		return false
 	}
 	next := r.region.Range.Start

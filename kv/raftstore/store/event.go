@@ -146,7 +146,7 @@ type Used struct{ RegionID uint64 }
 // hibernates doesn't notice the silence.
 type CurrentRegion struct{ Region region.Region }
 
-// UnknownRegion reports that the scheduler doesn't know a region whose View is Leaderless. Holders are the regions that have its keys
+// UnknownRegion reports that the scheduler doesn't know a region (see StaleCheck). Holders are the regions that have its keys
 // now, in key order. If they prove that the region was merged into another one, the store destroys its peer.
 type UnknownRegion struct {
 	RegionID uint64

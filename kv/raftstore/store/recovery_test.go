@@ -271,6 +271,22 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	assert.Zero(t, s3.Core.Stats().Peers)
 }
 
+// Peers of a source that have missed its merge may be a majority, and elect a leader.
+func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 1})
+	s := c.Store(1)
+	var b engine.Batch
+	replica.PutRecord(&b, &replica.Record{Peer: storetest.Peer(1, 1), Region: s.View(1).Region, ConfState: raft.ConfState{Voters: []uint64{11}},
+		Merging: &replica.Merging{Target: 2, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}}})
+	require.NoError(t, s.Data.Write(&b, engine.Synced))
+	s.Restart(storetest.KeepAll)
+	c.Tick(110)
+	require.False(t, s.View(1).Leaderless)
+	s.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{{ID: 2, Epoch: region.Epoch{ConfVer: 2, Version: 9}}}})
+	c.Run()
+	assert.Zero(t, s.Core.Stats().Peers)
+}
+
 // The peer of region 1 has missed a split and its own merge. The peer of region 2 can get no snapshot while the other has its keys.
 func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
