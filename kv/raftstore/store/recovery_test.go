@@ -274,7 +274,7 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 // Peers of a source that have missed its merge may be a majority, and elect a leader.
 func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
-	s := c.Store(1)
+	s := c.Elect(1)
 	var b engine.Batch
 	replica.PutRecord(&b, &replica.Record{Peer: storetest.Peer(1, 1), Region: s.View(1).Region, ConfState: raft.ConfState{Voters: []uint64{11}},
 		Merging: &replica.Merging{Target: 2, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}}})
