@@ -54,7 +54,7 @@ func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err 
 		seen, err = c.Incr(ctx, key).Result()
 		return seen - 1, err
 	case "getset":
-		return c.GetSet(ctx, key, op.value).Int64()
+		return c.Do(ctx, "GETSET", key, op.value).Int64()
 	case "multi":
 		block := c.TxPipeline()
 		get := block.Get(ctx, key)
