@@ -103,12 +103,14 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 	done
 
 # Without a C compiler for macOS, vet skips the files that need cgo. So we look up the system calls that they use.
-macos: ## vet all modules for macOS, tests included
+# TiKV's client can't be built for macOS without cgo at all, so the interop tests that import it are left out.
+macos: ## vet the modules for macOS, tests included
 	@for name in $$(git grep -l '^//go:build cgo' -- '*.go' | xargs grep -ohE '(unix|syscall)\.[A-Z][[:alnum:]_]*' | sed 's|^unix|golang.org/x/sys/unix|' | sort -u); do \
 		GOOS=darwin GOARCH=arm64 $(GO) doc -c "$$name" >/dev/null 2>&1 || { echo "macOS has no $$name" >&2; exit 1; }; \
 	done
 	@for mod in $$(git ls-files go.mod '*/go.mod'); do \
-		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" ./... || exit 1; \
+		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./process; \
+		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" $$packages || exit 1; \
 	done
 
 readme: ## run the README's commands and its client code
