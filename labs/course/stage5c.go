@@ -10,9 +10,7 @@ var stage5c = Stage{
 		{"raft/read.go", "raft.answerRead"},
 		{"kv/raftstore/replica/follower_read.go", "Replica.ReplicaRead"},
 		{"kv/raftstore/replica/follower_read.go", "Replica.servesFollowerReads"},
-		{"kv/raftstore/replica/follower_read.go", "Replica.failFollowerReads"},
 		{"kv/raftstore/replica/follower_read.go", "Replica.followersMayShow"},
-		{"kv/raftstore/replica/follower_read.go", "Replica.suspendLease"},
 	},
 	Slow: map[string]string{
 		"raft.serveReads": `
@@ -43,9 +41,7 @@ var stage5c = Stage{
 			r.send(Message{Type: MsgReadIndexResp, To: req.from, Index: req.index, Context: req.id})`,
 		"Replica.ReplicaRead":         `return r.Read(id, rc) // a follower sends the client to the leader`,
 		"Replica.servesFollowerReads": `return false`,
-		"Replica.failFollowerReads":   `// Followers accept no reads, so none is pending.`,
 		"Replica.followersMayShow":    `return false`,
-		"Replica.suspendLease":        `// Followers serve no reads, so the lease can stay.`,
 	},
 	Tests: []Test{
 		{Name: "TestEachReadGetsOneAnswer", Points: 3},

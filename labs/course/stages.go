@@ -871,17 +871,11 @@ var stages = []Stage{
 		ID: "3ba", Project: 3, Title: "Membership in the store",
 		Handout: "labs/handouts/3ba.md", TestDir: "labs/tests/3ba",
 		Functions: []Function{
-			{"kv/raftstore/replica/member.go", "Replica.checkChange"},
-			{"kv/raftstore/replica/member.go", "changedPeers"},
 			{"kv/raftstore/replica/member.go", "applier.applyConfChange"},
 			{"kv/raftstore/store/lifecycle.go", "Store.targetPeer"},
-			{"kv/raftstore/store/lifecycle.go", "Store.createPeer"},
 			{"kv/raftstore/replica/member.go", "Replica.ReadyToDestroy"},
 			{"kv/raftstore/replica/member.go", "Replica.Destroy"},
-			{"kv/raftstore/store/lifecycle.go", "Store.destroyPeer"},
 			{"kv/raftstore/store/lifecycle.go", "Store.gcLogs"},
-			{"kv/raftstore/store/lifecycle.go", "Store.forgetDestroyed"},
-			{"kv/raftstore/store/lifecycle.go", "Store.isStalePeer"},
 			{"kv/raftstore/replica/silence.go", "Replica.RemovedFrom"},
 		},
 		Tests: []Test{
@@ -931,7 +925,6 @@ var stages = []Stage{
 		Handout: "labs/handouts/3bb.md", TestDir: "labs/tests/3bb",
 		Functions: []Function{
 			{"kv/raftstore/replica/split.go", "SplitRegion"},
-			{"kv/raftstore/replica/split.go", "checkSplit"},
 			{"kv/raftstore/replica/split.go", "Replica.Split"},
 			{"kv/raftstore/replica/split.go", "applier.applySplit"},
 			{"kv/raftstore/store/split.go", "Store.createLog"},
@@ -977,9 +970,7 @@ var stages = []Stage{
 		ID: "3bc", Project: 3, Title: "Region merge (bonus)",
 		Handout: "labs/handouts/3bc.md", TestDir: "labs/tests/3bc",
 		Functions: []Function{
-			{"kv/raftstore/replica/merge.go", "checkMerge"},
 			{"kv/raftstore/replica/merge.go", "Replica.Merge"},
-			{"kv/raftstore/replica/merge.go", "mergedRegion"},
 			{"kv/raftstore/replica/merge.go", "Replica.readyToMerge"},
 			{"kv/raftstore/replica/merge.go", "applier.applyCommitMerge"},
 			{"kv/raftstore/replica/merge.go", "applier.applyPrepareMerge"},
@@ -1022,15 +1013,10 @@ var stages = []Stage{
 		ID: "3ca", Project: 3, Title: "Region heartbeats",
 		Handout: "labs/handouts/3ca.md", TestDir: "labs/tests/3ca",
 		Functions: []Function{
-			{"scheduler/cluster/regions.go", "regions.firstEndingAfter"},
-			{"scheduler/cluster/regions.go", "regions.overlapping"},
+			{"scheduler/cluster/regions.go", "regions.update"},
+			{"scheduler/cluster/regions.go", "regions.byKey"},
 			{"scheduler/cluster/regions.go", "regions.scan"},
 			{"scheduler/cluster/regions.go", "regions.previous"},
-			{"scheduler/cluster/regions.go", "checkStale"},
-			{"scheduler/cluster/regions.go", "regions.overlaps"},
-			{"scheduler/cluster/regions.go", "regions.put"},
-			{"scheduler/cluster/regions.go", "regions.addLoad"},
-			{"scheduler/cluster/regions.go", "regions.update"},
 		},
 		Tests: []Test{
 			{Name: "TestRegionIsFoundByItsKeys", Points: 8},
@@ -1056,11 +1042,7 @@ var stages = []Stage{
 		ID: "3cb", Project: 3, Title: "Balancing regions",
 		Handout: "labs/handouts/3cb.md", TestDir: "labs/tests/3cb",
 		Functions: []Function{
-			{"scheduler/balance/placement.go", "stores.bestTarget"},
 			{"scheduler/balance/placement.go", "stores.operator"},
-			{"scheduler/balance/placement.go", "stores.nextLeader"},
-			{"scheduler/balance/placement.go", "stores.worst"},
-			{"scheduler/balance/placement.go", "stores.bestMove"},
 			{"scheduler/balance/placement.go", "stores.check"},
 		},
 		Tests: []Test{

@@ -13,17 +13,23 @@ import (
 // follow each small change of their sizes.
 const tolerance = 0.02
 
-// check returns the operator that a region needs most, or nil. A region whose leader hasn't reported (Term is 0) or doesn't
-// respond gets none. The needs, the most urgent one first:
+// check returns the operator that a region needs most, or nil. Operators must not undo each other, so that a cluster that doesn't
+// change comes to rest. A region whose leader hasn't reported (Term is 0) or doesn't respond gets none, because no store could
+// execute it.
+//
+// A store is a better place for a replica than another if it is not lost; else if it shares less of its location with the other
+// replicas ([shared]); else if its load is lower. A replica can go only to a store in all.accepting that has none of the region and
+// is adding fewer than all.addLimit. Only the most urgent need counts, even if it can't be met now:
 //
 //   - A learner that an earlier operator has left is promoted, or removed if its store is lost.
-//   - If the region has more than all.replicas replicas, one is removed (worst).
-//   - A missing replica is added (lacksReplica). If no store can take it now, the region gets no operator.
-//   - A replica moves to a better store (bestMove).
-//   - The leadership moves (nextLeader). Even after the move, the old store must lead more than 1+tolerance times as many regions
-//     as the new one.
+//   - A region with more than all.replicas replicas loses the one in the worst place.
+//   - A missing replica (lacksReplica) is added in the best place.
+//   - A replica moves to a better place. Of all possible moves, it is the one that gains most. A move only for the load leaves a
+//     store that responds, because a silent one may come back, and that stays the fuller one (staysFuller).
+//   - The leadership moves, by a single step, to the store that [stores.operator] would choose, if the old store then still leads
+//     more than 1+tolerance times as many regions.
 //
-// settled is false for a minute after a change that the balancer has not ordered. Then check only handles learners, adds missing
+// settled is false for a minute after a change by hand, which must not be undone. Then check only handles learners, adds missing
 // replicas, and moves replicas off lost stores.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
@@ -78,11 +84,13 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < possible-1+possible%2
 }
 
-// operator returns an operator that gives the region a voter on to, and then removes its replica on from. Either store may be
-// nil. The exported fields of the operator are set; reason is free text for the log.
+// operator returns an operator that gives the region a voter on to, and removes its replica on from. Either store may be nil. It
+// sets RegionID, Steps and Reason, which is free text for the log. After each step, a majority of the voters must have the data. So
+// a new replica begins as a learner; AddLearner adds nothing if to has one already.
 //
-// The steps for to are AddLearner and Promote; AddLearner adds nothing if to has a learner already. A leader transfers the
-// leadership before it is removed. If no other replica can lead, the result is nil.
+// A leader can't remove itself. Its leadership first goes to the store with the fewest leaders among to and the followers that can
+// serve at once: their stores respond and aren't lost, and they are in neither r.Pending nor r.Down. If there is none, the result
+// is nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {
@@ -103,10 +111,7 @@ func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *stor
 }
 
 // nextLeader returns the store with the fewest leaders among those that can take over the leadership of a region, or nil. The
-// region has no learners. These stores can take over:
-//
-//   - The store of a follower, if the store responds and isn't lost, and the follower is neither in r.Pending nor in r.Down.
-//   - The store added, unless it is nil. It is about to get a voter.
+// region has no learners. added is nil, or a store that is about to get a voter.
 func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	next := added
 	for _, p := range r.Region.Peers {
@@ -126,17 +131,13 @@ type gain struct {
 	balanced float64 // load of the old store minus load of the new one
 }
 
+// compare returns a positive number if g is the greater gain.
 func (g gain) compare(o gain) int {
 	return cmp.Or(cmp.Compare(g.rescued, o.rescued), cmp.Compare(g.isolated, o.isolated), cmp.Compare(g.balanced, o.balanced))
 }
 
-// bestMove returns the allowed move with the greatest gain (gain.compare), and a reason for the log. to is nil if no move is
-// allowed. peers are the stores of the region's replicas. Each replica may move to each possible target of bestTarget, not only
-// to the best one. A move is allowed in three cases:
-//
-//   - The old store is lost.
-//   - The new store shares less of its location with the other replicas than the old one does ([shared]).
-//   - Both share equally much, the disks get more even (staysFuller), and the old store responds. A silent store may come back.
+// bestMove returns the move to a better place with the greatest gain, and a reason for the log. to is nil if there is none. peers
+// are the stores of the region's replicas. Each replica may move to each possible target, not only to the best one.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
 	for _, f := range peers {

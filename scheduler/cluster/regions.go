@@ -21,8 +21,19 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies a heartbeat to the view, and returns what has changed. For a region that was not in the view, both the epoch and
-// the leader count as new. Errors, which leave the view unchanged: those of checkStale and regions.overlaps.
+// update applies a heartbeat to the view, so that the order in which heartbeats arrive doesn't matter, and returns what has
+// changed. For a region that was not in the view, both the epoch and the leader count as new.
+//
+// The heartbeat replaces the region's record and all regions that it overlaps, in byID, ordered and loads. The result has the ids
+// of these other regions, in key order. Every peer counts for the load of its store, learners included. Most heartbeats don't
+// change a range, and should not move the elements of ordered.
+//
+// An error leaves the view unchanged:
+//
+//   - ErrStale: the view knows better. It has this region with an epoch that is greater in either number, or with the same epoch
+//     and a greater term; or another region with one of its keys has the same or a greater Version.
+//   - ErrInvalid: the heartbeat is not older than the region's record, but contradicts it. One Version has one range, and one
+//     ConfVer has one set of peers, in any order.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -44,10 +55,7 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	return result, nil
 }
 
-// checkStale compares a heartbeat with the known state of the same region. It returns the first error that applies, or nil:
-//
-//   - ErrStale: a number of its epoch is smaller, or the epoch is the same and the term is smaller.
-//   - ErrInvalid: it has the same Version but another range, or the same ConfVer but another set of peers (samePeers).
+// checkStale compares a heartbeat with the known state of the same region, and returns ErrStale, ErrInvalid or nil.
 func checkStale(info, old RegionInfo) error {
 	r, o := info.Region, old.Region
 	switch {
@@ -66,6 +74,7 @@ func checkStale(info, old RegionInfo) error {
 	return nil
 }
 
+// samePeers reports whether two lists have the same peers, in any order.
 func samePeers(a, b []region.Peer) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(p region.Peer) bool { return !slices.Contains(b, p) })
 }
@@ -149,6 +158,8 @@ func (rs *regions) coverAllKeys() bool {
 	return len(rs.ordered) > 0 && len(end) == 0
 }
 
+// byKey returns the region that contains key, or false if that region is unknown. Each lookup of a client comes here, so it takes a
+// binary search.
 func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	if i, ok := rs.position(key); ok {
 		return *rs.ordered[i], true

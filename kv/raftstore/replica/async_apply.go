@@ -70,12 +70,10 @@ func (t *ApplyTask) End() { t.ended = true }
 // store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
-// countForTask returns how many entries at the head of the queue a new task may take now: all writes (isWrite) before the first other
-// entry. It returns 0
-//
-//   - while earlier entries are not applied: those of queue.task or of merge.postponed;
-//   - while a merge has frozen the region (merge.source). Its target may delete this peer's records in any turn, and a task would
-//     write the applied position again.
+// countForTask returns how many entries at the head of the queue a new task may take now. A task takes as many as it can, but only
+// writes (isWrite), which leave the region as it is. Entries are applied in order, so it takes none while earlier ones wait in
+// queue.task or merge.postponed. It also takes none while a merge has frozen the region (merge.source): the target may delete this
+// peer's records in any turn, and a task would write the applied position again.
 func (r *Replica) countForTask() int {
 	if r.queue.task != nil || r.merge.postponed != nil || r.merge.source != nil {
 		return 0
@@ -86,8 +84,8 @@ func (r *Replica) countForTask() int {
 	return len(r.queue.entries)
 }
 
-// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: there is one, all earlier entries are
-// applied (queue.task, merge.postponed), and no task may take it (countForTask).
+// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: it is its turn, and no task may take
+// it.
 func (r *Replica) nextIsForLoop() bool {
 	return len(r.queue.entries) > 0 && r.queue.task == nil && r.merge.postponed == nil && r.countForTask() == 0
 }
@@ -95,8 +93,7 @@ func (r *Replica) nextIsForLoop() bool {
 // CanStartApply reports whether StartApply would return a task.
 func (r *Replica) CanStartApply() bool { return r.countForTask() > 0 }
 
-// StartApply moves the entries that countForTask counts from the queue to a new task, which has the present region and applied
-// position. The task is queue.task afterwards. Without such entries StartApply changes nothing and returns nil.
+// StartApply returns a new task with the entries that a task may take now, or nil if there are none.
 func (r *Replica) StartApply() *ApplyTask {
 	n := r.countForTask()
 	if n == 0 {
@@ -106,11 +103,9 @@ func (r *Replica) StartApply() *ApplyTask {
 	return r.queue.task
 }
 
-// finishApply is the first step of each turn. It does nothing unless queue.task has ended. Then, afterwards,
-//
-//   - the applied position is that of the task's last entry, and inProgress.applied is its index, which Done reports to raft;
-//   - every proposal whose outcome these entries decide has its answer (proposalQueue.entryApplied, with the task's results);
-//   - the peer has no task.
+// finishApply is the first step of each turn. Once queue.task has ended, and no earlier, its entries count as applied, just as if
+// the loop had applied them: r.applied is the last one, raft will learn of it (inProgress.applied), and the proposers have the
+// task's results (proposalQueue.entryApplied). The peer has no task afterwards.
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

@@ -23,14 +23,12 @@ type followerReads struct {
 	asLeader   uint64 // set by Replica.heard, when a follower asks for a read index
 }
 
-// ReplicaRead is Read for a client that accepts any replica. On a leader it is the same as Read. Any other peer queues and counts the
-// read as Read does, and records the term in followerReads.asFollower. answerReads answers it, with the term 0. Its errors are,
-// in this order:
+// ReplicaRead is Read for a client that accepts any replica; on a leader the two are the same. Any other peer queues and counts the
+// read as Read does, and answerReads answers it, with the term 0. The peer records the term in followerReads.asFollower.
 //
-//   - those of [Replica.check];
-//   - NotLeaderError, if it knows no leader, or if reads are pending while servesFollowerReads is false. Those reads are from an
-//     earlier term, and the next turn must fail them. Setting asFollower now would keep them alive;
-//   - region.BusyError, if Limits.MaxReads reads are pending.
+// A request that fails [Replica.check] gets that error. NotLeaderError says that no leader is known, or that reads of an earlier
+// term are pending: the next turn must fail those, and would take them for reads of this term if one were accepted now. Otherwise
+// the error is region.BusyError if Limits.MaxReads reads are pending.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -49,15 +47,15 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether this peer has accepted a follower read in the current term, and still knows the leader. If not,
-// and this peer doesn't lead, the next turn fails all pending reads (handleRoleChange).
+// servesFollowerReads reports whether the pending reads of a peer that doesn't lead may still be answered: it has accepted a
+// follower read in the current term, and knows the leader. If not, the next turn fails them, because a new leader doesn't know that
+// it must suspend its lease for them.
 func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
 
 // failFollowerReads fails all pending follower reads if this peer may lose their keys: it has accepted a snapshot or was removed.
-// They get the error that [Replica.check] returns for an empty RequestContext. The pending reads are follower reads if
-// servesFollowerReads holds. Every turn calls failFollowerReads before it answers reads.
+// Every turn calls it before it answers reads.
 func (r *Replica) failFollowerReads(w *Work) {
 	if !r.reads.waits() || !r.servesFollowerReads() {
 		return
@@ -67,9 +65,10 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether a client may have read an entry after index on a follower of this leader. That is possible if a
-// follower has asked for a read index in the current term (followerReads.asLeader), and raft's commit index is above index. A view has
-// no lease while this holds for its applied index.
+// followersMayShow reports whether a client may have read an entry after index on a follower of this leader. Followers apply
+// whatever raft has committed, but they serve reads only in a term in which one has asked for a read index
+// (followerReads.asLeader). Readers have no lease while this holds for their applied index, or they could see an older value
+// afterwards.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

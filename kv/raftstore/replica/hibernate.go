@@ -52,15 +52,14 @@ func (r *Replica) wakeMembers(w *Work) {
 // Touch reports that a client uses the region. Its leader doesn't hibernate soon.
 func (r *Replica) Touch() { r.idle.ticks = 0 }
 
-// CanHibernate reports whether this peer leads a region that needs no more ticks. All of this holds then:
+// CanHibernate reports whether this peer leads a region that has been idle for HibernateTicks (idle.ticks), and for which ticks
+// have nothing left to do. HibernateTicks 0 turns hibernation off. Ticks are still needed
 //
-//   - this peer leads;
-//   - HibernateTicks isn't 0, and the region has been idle for at least that many ticks (idle.ticks);
-//   - the log hasn't grown since the last tick (idle.last), and this peer has nothing to do (isSettled);
-//   - every other member, learners included, is active and has the whole log (raft.Status);
-//   - no member is listed in followers.down or followers.pending, because only ticks correct these lists;
-//   - no leadership transfer is in progress;
-//   - no compaction is due: logTooLong is false, or compactionIndex is 0.
+//   - while this peer has work (isSettled), or its log has grown since the last tick (idle.last);
+//   - to repeat messages, until every other member, learners included, is active and has the whole log (raft.Status);
+//   - to take members off followers.down and followers.pending;
+//   - to end a leadership transfer;
+//   - to start a compaction that is due and possible (logTooLong, compactionIndex).
 func (r *Replica) CanHibernate() bool {
 	if r.cfg.HibernateTicks == 0 || r.idle.ticks < r.cfg.HibernateTicks || !r.node.IsLeader() || !r.isSettled() {
 		return false
@@ -105,33 +104,28 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this peer can hibernate after a message that it has just processed. All of this holds then:
-//
-//   - the message is the last append of a leader that hibernates: a MsgApp with an Incarnation;
-//   - it comes from this peer's leader, in the current term;
-//   - this peer's log ends at the message's Index, and the peer has nothing to do (isSettled).
+// CanFollow reports whether this peer can hibernate after a message that it has just processed. Only the last append of its present
+// leader allows that: a MsgApp of the current term with an Incarnation. No further message will come, so the peer's log must end at
+// the message's Index, and the peer must have nothing left to do (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
 	return m.Incarnation != 0 && m.Raft.Type == raft.MsgApp && m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID &&
 		m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether a message ends the hibernation of this peer. Every message does, except
-//
-//   - on a leader, the responses to its last messages: a MsgHeartbeatResp, or a MsgAppResp without Reject, of its current term;
-//   - a message that checkMessage refuses, because that has no effect.
+// Wakes reports whether a message ends the hibernation of this peer. Every message does, unless it can have no effect (checkMessage
+// refuses it), or merely acknowledges the last messages of this leader in its term: a MsgHeartbeatResp, or a MsgAppResp without
+// Reject. Those always come, so no region would stay asleep.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation, before the peer processes anything else. The parameter at is the time at which the store's last tick
-// was due; it is never before tickedAt. silent is the number of ticks since this store has heard from the leader's store. Afterwards
+// Wake ends the hibernation, before the peer processes anything else. at is the time at which the store's last tick was due, never
+// before tickedAt. silent is the number of ticks since this store has heard from the leader's store.
 //
-//   - raft knows of the ticks from tickedAt to at, one for each Config.TickInterval (SkipTicks). A leader counts all of them,
-//     however many, or it would trust an old lease. A follower counts at most silent, because its timeouts run from the last
-//     message of the leader's store;
-//   - tickedAt is the time of the store's last tick;
-//   - idle has no ticks and no incarnation, so appends no longer tell followers to hibernate.
+// Raft must learn of the time that has passed (SkipTicks, one tick for each Config.TickInterval). A leader counts all of it, or it
+// would trust an old lease. A follower's timeouts run from the last sign of life of the leader's store. Afterwards tickedAt is at,
+// and idle has no ticks and no incarnation, so appends no longer tell followers to hibernate.
 func (r *Replica) Wake(at time.Duration, silent int) {
 	missed := int((at - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

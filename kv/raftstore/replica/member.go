@@ -100,15 +100,16 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	return r.node.TransferLeader(to)
 }
 
-// applyConfChange applies a configuration change: raft's configuration, the region's peers, and ConfVer, which grows by one.
-// All of it is recorded in the batch with the applied position. A peer that isn't among the region's peers afterwards knows that it
-// was removed (detectRemoval).
+// applyConfChange applies an entry that changes the members (decodeConfChange), so that raft and the region agree on them at this
+// index, on every replica. Afterwards a.conf is raft's new configuration, a.region has each member once, and its ConfVer has grown
+// by one. The record has both, in the batch of the applied position (batchFor), so a crash can't separate them. A peer that is no
+// longer a member knows it (detectRemoval). Copies of the region share its list of peers, so that list must not change.
 //
-// If the region's ConfVer has changed since the proposal (EpochNotMatchError), or raft refuses the change, nothing
-// changes, on any replica. That error is the result; err is only for an entry that doesn't decode.
+// A change was checked against the members at its proposal. If ConfVer has changed since (EpochNotMatchError), or raft refuses the
+// change, nothing changes, and that error is the result for the proposer. err stops the store: the entry doesn't decode.
 //
-// Only the first of raft's Changes concerns the region's peers. A second one demotes a voter, which stays a peer (joint.go).
-// A change without a member is raft's own: it leaves a joint configuration, and the region stays the same.
+// Only the first of raft's Changes concerns the region; a second one demotes a voter, which stays a peer (joint.go). An entry
+// without Changes is raft's own. It leaves a joint configuration, and neither checks nor changes the region.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -173,8 +174,9 @@ func (r *Replica) tickRemoval() {
 // removalElections is the number of election timeouts for which a removed peer keeps voting.
 const removalElections = 4
 
-// ReadyToDestroy reports whether this peer was removed and its vote is no longer needed. An installation that writes its data
-// must end first.
+// ReadyToDestroy reports whether the store may destroy this peer: it was removed (r.removed) more than removalElections election
+// timeouts ago, so the others no longer need its vote. A peer that is installing a snapshot is not ready, because the installation
+// would write data after the deletion.
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
@@ -190,14 +192,15 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds the work that destroys this peer to w:
+// Destroy adds to w the end of this peer, so that no caller waits for it and no restart brings it back:
 //
-//   - pending requests are answered (FailPending, removedReason), and received snapshots are discarded;
-//   - one batch deletes the region's data ([Replica.deleteRange]) and its applied position, and turns the record into a tombstone. A
-//     peer without data deletes none;
-//   - the last view has only the region, the peer, and Removed.
+//   - Pending requests have their answers (FailPending with removedReason), and received snapshots are discarded
+//     (discardSnapshots).
+//   - One batch deletes the data that the peer has ([Replica.deleteRange]) and its applied position (appliedKey in engine.Meta),
+//     and makes its record a tombstone. Other regions keep their data.
+//   - The last of w.Views has only the region, the peer, and Removed.
 //
-// The region's log must stay until that batch is durable in the data store: until then, a crash may restore the peer.
+// The log stays: until that batch is durable, a crash may restore the peer.
 func (r *Replica) Destroy(w *Work) {
 	r.FailPending(removedReason, w)
 	r.discardSnapshots(w)

@@ -65,15 +65,14 @@ type merging struct {
 	ended     bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has checked that
-// this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. An error is the answer, and
-// nothing was proposed:
+// Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has
+// checked that this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. An error
+// is the answer, and nothing was proposed.
 //
-//   - the error of checkMerge;
-//   - BusyError unless every peer, including learners, has this leader's whole log (Match in raft.Status);
-//   - those of command.Encode and propose.
+// An impossible merge fails with the error of checkMerge. A possible one fails with BusyError unless every peer, learners included,
+// has this leader's whole log (raft.Status): after the merge, no leader is left to send it. Other errors are those of the proposal.
 //
-// Readers have no lease from the proposal on: r.split is the position of its entry, as for a split.
+// As for a split, readers must have no lease from the proposal on (r.split).
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -117,14 +116,14 @@ func (r *Replica) allHaveLog() bool {
 	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
 }
 
-// applyPrepareMerge applies a PrepareMerge, the entry at this position. If the region's epoch has changed since the proposal, or its
-// configuration is joint, nothing changes, and the result is EpochNotMatchError with a.region. Otherwise the region is frozen:
+// applyPrepareMerge applies the PrepareMerge at this position. It freezes the source, so that its data is final and no client uses
+// it. If the epoch has changed since the proposal, or the configuration is joint, nothing changes, and the result is
+// EpochNotMatchError with a.region.
 //
-//   - it has the epoch that frozenEpoch returns, and a.merge.source describes the merge. Its record has both (PutRecord, batchFor);
-//   - the request has moved from a.proposals to a.merge.requests (take, add), so it waits until the merge ends;
-//   - pending reads have failed with the error of CheckMerging;
-//   - the next messages tell the followers that the entry is committed (BroadcastCommit): the target's leader may be on a
-//     follower's store.
+// A frozen region has the frozenEpoch and a.merge.source, also after a restart (Record). Its pending reads have failed with the
+// error of CheckMerging. The request for the merge waits for the outcome, so it is in a.merge.requests and no longer in
+// a.proposals. The followers learn at once that the entry is committed (BroadcastCommit), because the target's leader may be on one
+// of their stores.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -146,17 +145,21 @@ func (r *Replica) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
 }
 
-// applyCommitMerge applies a CommitMerge in the target. Nothing changes if the region's epoch differs from the command's (the
-// result is EpochNotMatchError with a.region), or if an earlier entry has removed this peer (isMember; no error). Otherwise this store has
-// a peer of the source (Config.Peer), which is readyToMerge. That peer may never get PrepareMerge itself, so it must be frozen
-// here (Replica.freeze). Afterwards
+// applyCommitMerge applies a CommitMerge in the target. It takes effect only at the epoch that it names, or the source could never
+// know that a rollback is safe; at another one the result is EpochNotMatchError with a.region. A peer that is no longer a member
+// (isMember) ignores it.
 //
-//   - a.region has the keys of both (mergedRegion). No data is copied or deleted;
-//   - one batch (batchFor) has the record of this peer and a tombstone of the source's peer, with the source's region. The same
-//     batch deletes the source's applied position (appliedKey);
-//   - the source's peer has ended (endMerged).
+// Otherwise the source's peer (Config.Peer) is readyToMerge, but may never get PrepareMerge itself ([Replica.freeze]). Afterwards:
 //
-// err stops the store: the error of freeze; ErrCorrupt if the regions fail checkMerge.
+//   - a.region has the keys of both. Its Version is one more than those of the target and the frozen source, whichever is higher,
+//     so it replaces both in every cache. No data is copied or deleted.
+//   - Its Merged is the target's list, the source's list and the source's id, cut to the last maxMerged. Copies of the regions
+//     share the old lists, which must not change.
+//   - A restart finds the whole merge or none of it: one batch has the target's record and a tombstone with the source's region,
+//     and deletes the source's applied position (appliedKey).
+//   - The source's peer has ended (endMerged).
+//
+// err stops the store: the error of freeze, or ErrCorrupt if the regions fail checkMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
@@ -180,12 +183,12 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its PrepareMerge at index. The target
-// asks again until it has.
+// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its PrepareMerge at index. The
+// target asks again until it has.
 //
-// These entries are in its log and committed, but its leader may be gone. So readyToMerge tells raft that they are committed (CommitTo).
-// That doesn't include the entry at index: this log may lack it, or have another entry in place of PrepareMerge. A peer that is
-// not Initialized, or is installing a snapshot, isn't ready, and raft is told nothing.
+// The source's leader may be gone, so the peer must get there alone (CommitTo). The CommitMerge proves that the entries before
+// index are in this log and committed. It proves nothing about this log's entry at index. A peer that is not Initialized, or is
+// installing a snapshot, isn't ready, and its log must be left alone.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -213,12 +216,7 @@ func frozenEpoch(e region.Epoch) region.Epoch {
 	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
 }
 
-// mergedRegion returns the target after it has taken over a frozen source, its neighbour:
-//
-//   - it has the keys of both, and keeps its id, peers and ConfVer;
-//   - its Version is one more than the higher of the two;
-//   - Merged is target.Merged, then source.Merged, then the source's id, cut to the last maxMerged ids. Copies of the regions share
-//     the old lists, which must not change.
+// mergedRegion returns the target after it has taken over a frozen source, its neighbour on either side.
 func mergedRegion(target, source region.Region) region.Region {
 	if bytes.Compare(source.Range.Start, target.Range.Start) < 0 {
 		target.Range.Start = source.Range.Start
@@ -248,9 +246,9 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 // Ended reports whether the region was merged into its target, which has this peer's data and has written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge applies a RollbackMerge in the source. Nothing changes unless the region is frozen by the very PrepareMerge that the
-// command names. Otherwise the region serves again: a.merge.source is nil, Version grows by one, and the record has both changes. The
-// requests in a.merge.requests fail with EpochNotMatchError, which names the new a.region (answerAll).
+// applyRollbackMerge applies a RollbackMerge in the source. It ends only the merge whose PrepareMerge it names: a late one must not
+// unfreeze the next merge. The region then serves again, also after a restart, and its Version has grown by one. The requests in
+// a.merge.requests have failed with an EpochNotMatchError that names the new a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merge.source; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return

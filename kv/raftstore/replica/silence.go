@@ -66,9 +66,9 @@ func (r *Replica) MayLag() bool {
 	return r.silence.ticks > r.cfg.Raft.ElectionTicks || r.installing() || r.applied.Index < r.node.LastIndex()
 }
 
-// RemovedFrom reports whether another state of this region proves that this peer was removed from it: current has a higher
-// ConfVer than any at which this peer was a member, and doesn't list this peer. Ids are never reused, so the peer won't be added
-// again.
+// RemovedFrom reports whether another state of this region proves that this peer was removed: it doesn't list the peer, and is
+// newer than every state of which the peer was a member. An older state proves nothing, because the peer may have been added since.
+// A peer without data knows of its membership only from messages (silence.confVer).
 func (r *Replica) RemovedFrom(current region.Region) bool {
 	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(current.Peers, r.peer)

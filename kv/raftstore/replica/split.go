@@ -38,12 +38,13 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
 }
 
-// Split proposes to split the region, at its present epoch. The caller has checked that this peer leads (CheckLeader). If Split returns
-// nil, the request with this id is answered when the split is applied here. An error is the answer, and nothing was proposed: ErrBadSplit
-// if the split is impossible (checkSplit) or too large to encode, and those of propose.
+// Split proposes to split the region at its present epoch, as a command.Split. The caller has checked that this peer leads. If
+// Split returns nil, the request with this id is answered when the split is applied here ([Replica.propose]). An error is the
+// answer, and nothing was proposed: ErrBadSplit if the split is impossible (checkSplit) or too large to encode, or an error of the
+// proposal.
 //
-// Other stores may apply the split earlier than this one, and elect leaders of the new regions. So readers have no lease from the
-// proposal until the split is applied here: r.split is the position of its entry (splitPending).
+// Other stores may apply the split first, and accept writes for the new regions. So readers must have no lease from the proposal
+// until the split is applied here: see splitPending.
 func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	if err := checkSplit(&r.region, regions); err != nil {
 		return err
@@ -59,20 +60,14 @@ func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	return nil
 }
 
-// splitPending reports whether this peer leads and has proposed a split or merge of its region in its term that is not applied yet.
+// splitPending reports whether this peer leads and has proposed a split or merge in its term that is not applied yet. r.split is
+// the position of the newest such entry. Readers have no lease meanwhile.
 func (r *Replica) splitPending() bool {
 	return r.node.IsLeader() && r.split.Term == r.node.Term() && r.split.Index > r.applied.Index
 }
 
-// checkSplit returns ErrBadSplit unless the region can be split like this:
-//
-//   - there are 1 to maxNewRegions new regions;
-//   - each starts at a key inside the region, after the start of the one before it. The first one starts after the region's start;
-//   - no key is longer than engine.MaxKeySize;
-//   - each has as many peers as the region;
-//   - no id is 0. Region ids are distinct, and so are peer ids. The region that is split and its peers count, too.
-//
-// The result depends on the region and the split only. A split is checked when it is proposed and again when it is applied.
+// checkSplit returns ErrBadSplit unless the keys are inside the region and ascending, each new region has as many peers as the old
+// one, and all ids are new. The result depends only on the arguments, so it is the same on every replica.
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
 		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
@@ -108,12 +103,12 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion returns the regions after a split that passes checkSplit: first what remains of the region, then the new ones, in the order
-// of their keys. Each key of the old range is in exactly one of them.
+// SplitRegion returns the regions after a split that passes checkSplit, in the order of their keys. The old region keeps the first
+// part and all its other fields. Each key of the old range is in exactly one region, and each new region has its peers on the
+// stores of the old one, in the same order.
 //
-//   - All have the same epoch: Version grows by the number of new regions, and ConfVer stays.
-//   - A new region has a peer on each store of the old one, in the same order.
-//   - The old region keeps everything else. Copies of it share its list of peers, so that must not be changed.
+// All have the same epoch, whose Version has grown by the number of new regions: clients and the scheduler keep the higher Version
+// if two regions overlap. The arguments don't change; copies of old share its list of peers.
 func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(regions))
 	remaining := old
@@ -131,25 +126,23 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 	return all
 }
 
-// applySplit applies a split, at the same index on every replica. If the region's epoch has changed since the proposal
-// (EpochNotMatchError), or the split is impossible (the error of checkSplit), nothing changes, on any replica. The error is the answer
-// for the proposer. Otherwise the region is split (SplitRegion), and afterwards
+// applySplit applies a split, at the same index on every replica. The error is the answer for the proposer. A split that was
+// proposed at another epoch (EpochNotMatchError), or is impossible (checkSplit), changes nothing. Otherwise, afterwards:
 //
-//   - a.region is what remains of the region, and the next entry applies to that;
-//   - a single batch (batchFor, with room for all records) has the record of this store's peer of each region, and InitialPosition as
-//     the applied position of each new one. It also gets the applied position of this entry (finishBatch), so a crash leaves all of the
-//     split or nothing. No data is copied or moved;
-//   - each new peer has the role of its counterpart in the old region (renameMembers);
-//   - Work.Created has the new regions, which this store is to lead if it leads the old one;
-//   - pending reads have failed with EpochNotMatchError, because the client may want a key of a new region;
-//   - the next messages tell the followers that the split is committed (BroadcastCommit), because the new regions need a quorum to elect
-//     a leader.
+//   - a.region is what remains of the region, and the next entry applies to that.
+//   - A restart finds all regions or only the old one. So a single batch (batchFor, with room for everything) has the record of
+//     this store's peer of each region (PutRecord), and InitialPosition as the applied position of each new one (PutApplied). No
+//     data moves.
+//   - Each new peer has the role that its counterpart has in a.conf, also in a joint configuration.
+//   - a.w.Created tells the store to run the new peers. They campaign on the store that leads the old region, and need a quorum at
+//     once: the followers must not wait for a heartbeat to learn that the split is committed (BroadcastCommit).
+//   - Pending reads (a.reads) have failed with EpochNotMatchError, because their keys may be in a new region.
 //
-// Each EpochNotMatchError names a.region. Package store adds the regions that follow.
+// An EpochNotMatchError names a.region; the store adds its neighbours.
 //
-// This store gets no peer of a new region if this peer is not among the old region's, or if the new peer is superseded
-// (Config.Superseded). Then the batch deletes the region's data ([Replica.deleteRange]) and leaves its record alone, which may be a
-// tombstone. The region is not in Work.Created.
+// A removed peer must not come back. So this store gets no peer of a new region if a.peer is not among the old region's peers, or
+// if the new peer is superseded (Config.Superseded). Then the batch deletes that region's data ([Replica.deleteRange]), and leaves
+// its record alone.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -41,12 +41,11 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply adds an Apply to the effects of a turn, unless a job is running or no peer has a task. The job (applying.job) has one
-// task (Replica.StartApply) of each waiting peer (takeWaiting), and these peers are applying.running. A peer whose StartApply
-// returns nil is left out: a snapshot has replaced its entries.
+// startApply adds an Apply of applying.job to the effects of a turn, unless a job is running or there is nothing to do. The job has
+// a task (Replica.StartApply) of each waiting peer (takeWaiting) that still has one, and these peers are applying.running.
 //
-// The job's entries follow those that the loop has applied. So if the list has a WriteData, Apply comes last. Otherwise it comes
-// first, and the job runs while the loop syncs the log.
+// The driver carries out effects in order. The job must follow the list's WriteData, which has earlier entries of the same regions.
+// If there is none, the job must not wait for the sync of the log.
 func (s *Store) startApply(list []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
@@ -67,8 +66,9 @@ func (s *Store) startApply(list []Effect) []Effect {
 	return slices.Insert(list, 0, Effect(Apply{&q.job}))
 }
 
-// applied handles the end of the job. Each of its tasks has ended (ApplyTask.End), and their peers are queued (enqueue). No job is
-// running afterwards, and applying.job has no tasks. The delayed snapshots are received now, once and in order (receiveSnapshot).
+// applied handles the end of the job, so that nothing waits for a tick: its tasks have ended (ApplyTask.End), their peers get a
+// turn (enqueue), and the delayed snapshots are received, once and in order (receiveSnapshot). Afterwards no job is running, and
+// applying.job has no tasks.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {

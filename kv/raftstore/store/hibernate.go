@@ -53,9 +53,8 @@ func (s *Store) setAwake(p *peer, awake bool) {
 	p.awake = awake
 }
 
-// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers (Replica.Hibernate). Afterwards it gets
-// no ticks (setAwake), and its leaderStore is this store. For each other store of the region, the count of followers grows by one
-// ([Store.remote]).
+// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers, whose stores get heartbeats
+// from now on.
 func (s *Store) hibernateLeader(p *peer) {
 	p.Hibernate(s.incarnation)
 	p.leaderStore = s.cfg.StoreID
@@ -74,8 +73,7 @@ func (s *Store) countFollowers(p *peer, n int) {
 }
 
 // hibernateFollower makes a follower hibernate after msg, the last append of its leader. That message is also a sign of life of the
-// leader's store (heardFrom). Afterwards the peer gets no ticks, and its leaderStore is that store. That store's
-// remoteStore.leaders grows by one, and remoteStore.incarnation is the incarnation of the message.
+// leader's store, and may show that it has restarted.
 func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
 	n := s.remote(msg.From.StoreID)
@@ -85,13 +83,8 @@ func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.setAwake(p, false)
 }
 
-// wake marks a peer as in use (Replica.Touch), even if it is already awake. The store calls it before the peer gets a request or
-// message. A peer that hibernates gets ticks again, no remote store counts it any longer, and it learns how much time has passed
-// (Replica.Wake). Wake needs the time at which the last tick was due: one TickInterval before nextTick. The region has the same
-// peers as when the hibernation began.
-//
-// A peer hibernates as the leader if its leaderStore is this store. For a leader, Wake's silent is 0. For a follower, it is the silent
-// count of its leader's store. wake needn't clear leaderStore or queue the peer.
+// wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets ticks again, and learns how much
+// time has passed.
 func (s *Store) wake(p *peer) {
 	p.Touch()
 	if p.awake {
@@ -118,11 +111,9 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom handles a sign of life of another store. If the message's incarnation differs from the known one, that store has restarted
-// and lost its leaders. Then all peers that hibernate with a leader there wake up, and no others. In any case silent becomes 0, before or
-// after they wake up. heardFrom needn't record the new incarnation: hibernateFollower does.
-//
-// An unknown store may be added to remotes. No store is ever removed from there.
+// heardFrom handles a sign of life of another store, which ends its silence ([Store.remote]). A store with another incarnation than
+// the known one has restarted and lost its leaders. So the peers that hibernate with that leaderStore must wake up ([Store.wake]),
+// and no others. The known incarnation is the one of the last append, and needn't change here.
 func (s *Store) heardFrom(msg *replica.Message) {
 	n := s.remote(msg.From.StoreID)
 	if n.leaders > 0 && n.incarnation != msg.Incarnation {
@@ -131,15 +122,13 @@ func (s *Store) heardFrom(msg *replica.Message) {
 	n.silent = 0
 }
 
-// tickRemotes runs in every turn, but acts only once for each value of nextTick (remotesAt). So several late ticks count as one:
-// this store was paused, and heartbeats may be waiting in its queue.
+// tickRemotes replaces the heartbeats and election timeouts of the regions that hibernate. It runs in every turn, but acts once for
+// each value of nextTick (remotesAt). Several late ticks count as one, because this store was paused, and heartbeats may be waiting
+// in its queue.
 //
-//   - Every StoreHeartbeatTicks (heartbeatElapsed), each store with followers gets one message in w.Immediate: a raft.MsgHeartbeat with
-//     this store's incarnation and without a region. From and To have only a StoreID.
-//   - The silent count of each remote store with leaders grows by one. If it is ElectionTicks or more, the followers of these
-//     leaders wake up.
-//
-// heartbeatElapsed counts even while no remote store has followers.
+// Every StoreHeartbeatTicks (heartbeatElapsed, which always counts), each remote store with followers gets one message in
+// w.Immediate: a raft.MsgHeartbeat with this store's incarnation and without a region, whose From and To have only a StoreID. A
+// remote store with leaders may be dead once it has been silent for ElectionTicks, so their followers wake up.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

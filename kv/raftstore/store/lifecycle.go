@@ -16,21 +16,23 @@ import (
 	"tinykv/raft"
 )
 
-// targetPeer returns the peer that a message is for. If the store has no peer of the region, it creates the peer. A stale peer
-// (isStalePeer) must be destroyed first (removeStale): createPeer refuses this message, and the sender repeats it. Errors: a
-// RefusedError with reason
+// targetPeer returns the peer that handles a message, and creates it if necessary (replica.New, [Store.add]). It never brings back
+// a peer that was removed, which would vote a second time. Errors are those of checkAddress, checkRoom and the log, or a [refusal].
+// The sender repeats a refused message.
 //
-//   - OtherStore: the message is for another store;
-//   - BadMessage: its epoch is far ahead of ours (epochTooFarAhead);
-//   - those of createPeer.
+// If the region has a peer here, that peer gets the message and checks the receiver's id itself, unless the message proves that the
+// peer was replaced: it can create a peer (isInitialMessage), it is for a higher id, and the old peer knows of its removal or has
+// an older ConfVer. Then the old peer must go (removeStale), and the message is refused as StalePeer.
+//
+// Otherwise a peer is created if there is room (checkRoom), except in two cases:
+//
+//   - StalePeer: the store still has the log of a destroyed peer (slot.occupied), or the receiver was removed (slot.removed).
+//   - UnknownRegion: the message can't create a peer.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
-	if msg.To.StoreID != s.cfg.StoreID {
-		return nil, refusal(replica.OtherStore, fmt.Errorf("it is for store %d", msg.To.StoreID))
+	if err := s.checkAddress(msg); err != nil {
+		return nil, err
 	}
 	p := s.peer(msg.RegionID)
-	if p != nil && epochTooFarAhead(msg.Epoch, p.Region().Epoch) {
-		return nil, refusal(replica.BadMessage, fmt.Errorf("epoch %v, ours is %v", msg.Epoch, p.Region().Epoch))
-	}
 	if p != nil && !s.isStalePeer(p, msg) {
 		return p, nil // Replica.Step refuses a message for another peer
 	}
@@ -40,18 +42,28 @@ func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	return s.createPeer(msg)
 }
 
+// checkAddress refuses a message that is for another store, or whose epoch is impossibly far ahead of ours.
+func (s *Store) checkAddress(msg *replica.Message) error {
+	if msg.To.StoreID != s.cfg.StoreID {
+		return refusal(replica.OtherStore, fmt.Errorf("it is for store %d", msg.To.StoreID))
+	}
+	p := s.peer(msg.RegionID)
+	if p != nil && epochTooFarAhead(msg.Epoch, p.Region().Epoch) {
+		return refusal(replica.BadMessage, fmt.Errorf("epoch %v, ours is %v", msg.Epoch, p.Region().Epoch))
+	}
+	return nil
+}
+
 // maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a log entry, so a correct peer is
-// never that far ahead, and accepting such an epoch could cost a peer its data (isStalePeer).
+// never that far ahead, and accepting such an epoch could cost a peer its data.
 const maxEpochJump = 1 << 32
 
 func epochTooFarAhead(remote, local region.Epoch) bool {
 	return local != (region.Epoch{}) && (remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
 }
 
-// isStalePeer reports whether a message proves that a peer of this store was replaced. The message must be one that can create
-// a peer (isInitialMessage) and be for a newer peer of this store. In addition the old peer must know that it was removed, or have
-// an older ConfVer than the message; a peer without data has ConfVer 0. Peer ids are never reused, and a region has at most one
-// peer on a store.
+// isStalePeer reports whether a message proves that a peer of this store was replaced. Peer ids are never reused, and a region has
+// at most one peer on a store. So a message for a higher id proves it, unless the message is older than the peer's own state.
 func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	if msg.To.ID <= p.Peer().ID || !isInitialMessage(msg) {
 		return false
@@ -59,15 +71,7 @@ func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	return p.Removed() || msg.Epoch.ConfVer > p.Region().Epoch.ConfVer
 }
 
-// createPeer creates the peer that a message is for. Errors: a RefusedError with reason
-//
-//   - StalePeer: the region still has a peer here, or the log of a destroyed one (slot.occupied); or this peer was removed
-//     (slot.removed);
-//   - UnknownRegion: the message can't create a peer (isInitialMessage);
-//   - SplitPending: a split will create the peer, or must make room for it (checkSplitPending);
-//   - TooMany: a limit is reached (Limits.MaxPeers; Limits.MaxUninitialized, see [Store.count]);
-//
-// and those of the log.
+// createPeer creates the peer that a message is for, or refuses the message.
 func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	switch sl := s.slot(msg.RegionID); {
 	case sl.occupied():
@@ -76,12 +80,8 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 		return nil, refusal(replica.StalePeer, fmt.Errorf("peer %v was removed", msg.To))
 	case !isInitialMessage(msg):
 		return nil, refusal(replica.UnknownRegion, fmt.Errorf("%v for region %d, which has no peer here", msg.Raft.Type, msg.RegionID))
-	case len(s.peers) >= s.shared.Limits.MaxPeers:
-		return nil, refusal(replica.TooMany, fmt.Errorf("%d peers", len(s.peers)))
-	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized:
-		return nil, refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.count(uninitialized)))
 	}
-	if err := s.checkSplitPending(msg); err != nil {
+	if err := s.checkRoom(msg); err != nil {
 		return nil, err
 	}
 	r, err := replica.New(&s.shared, msg.RegionID, msg.To)
@@ -89,6 +89,18 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 		return nil, err
 	}
 	return s.add(r), nil
+}
+
+// checkRoom refuses a message whose peer doesn't fit on this store now: a limit is reached (TooMany), or a split will create the peer
+// or must free its keys (SplitPending).
+func (s *Store) checkRoom(msg *replica.Message) error {
+	switch {
+	case len(s.peers) >= s.shared.Limits.MaxPeers:
+		return refusal(replica.TooMany, fmt.Errorf("%d peers", len(s.peers)))
+	case s.count(uninitialized) >= s.shared.Limits.MaxUninitialized:
+		return refusal(replica.TooMany, fmt.Errorf("%d peers wait for their first snapshot", s.count(uninitialized)))
+	}
+	return s.checkSplitPending(msg)
 }
 
 // occupied reports whether a peer runs, or has been destroyed and still has its log.
@@ -127,8 +139,7 @@ func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 	return true
 }
 
-// destroyPeer destroys a peer that was removed from its region. Replica.Destroy adds the necessary writes and answers to w.
-// Afterwards the region's slot is in the state destroyed ([Store.setState]), and remembers which peer was removed (slot.removed).
+// destroyPeer destroys a peer that was removed from its region, and remembers its id.
 func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	p.Destroy(w)
 	sl := s.slot(p.RegionID())
@@ -136,8 +147,8 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs adds to w the removal of the log of each region in the state tombstone ([Store.inState]), which becomes logRemoved. All
-// other logs stay, because a crash may restore their peers.
+// gcLogs adds to w.Log the removal of the logs that no crash can need again: those of destroyed peers whose tombstones are durable.
+// Every turn calls it. A slot whose log it removes is in the state logRemoved afterwards (state.go).
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)
@@ -152,6 +163,7 @@ func (s *Store) forgetDestroyed() {
 	}
 }
 
+// refusal returns the error for a message that the store drops and counts.
 func refusal(reason replica.Reason, err error) error {
 	return &replica.RefusedError{Reason: reason, Err: err}
 }

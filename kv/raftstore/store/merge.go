@@ -60,17 +60,17 @@ func (s *Store) advanceMerges() {
 	}
 }
 
-// advanceMerge takes the next step of the merge for which p, the source, is frozen (Merging). Every store calls it after each turn of p.
-// The step depends on what this store knows about the target, from its peer ([Store.peer]) or its tombstone (lastRegion):
+// advanceMerge drives the merge for which p, the source, is frozen (Merging) to its end. Every store calls it after each turn of p,
+// and decides from what it knows of the target ([Store.peer], lastRegion). Errors are those of lastRegion.
 //
-//   - The target's peer has the epoch for which the merge was prepared: it proposes the merge (Replica.CommitMerge). It may hibernate
-//     (wake), and needs a turn for the proposal (enqueueReady).
-//   - The target has a newer epoch, and the source is not among its Merged: the merge can never be committed (Replica.RollbackMerge).
-//   - The target has no peer here, and no newer epoch is known: only another store can decide (Replica.PassLeadership).
-//   - Otherwise the source waits: the target's peer lags, or the merge is committed.
+// A merge is committed as soon as the target's peer here has the epoch for which it was prepared (Replica.CommitMerge). That peer
+// may hibernate ([Store.wake]), and needs a turn for its proposal (enqueueReady).
 //
-// The three methods do nothing on a follower, and may be called again. finishTurn queues p if they give it work. Errors are those
-// of lastRegion.
+// A merge is rolled back (Replica.RollbackMerge) only if it can never be committed: the target is past that epoch, and doesn't have
+// the source among its Merged. If the target has no peer here and is not known to be past that epoch, only another store can
+// decide, so the source's leader must move (Replica.PassLeadership).
+//
+// The three methods do nothing on a follower, and may be called again.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
 	target := s.peer(m.Target)

@@ -82,7 +82,7 @@ func (s *Store) openRegions() error {
 //	live               some                            normal
 //	live               none                            corrupt: the log is lost
 //	none or tombstone  a snapshot for a later peer     normal: its first installation starts again
-//	none or tombstone  none, or only a term and vote   absent: the next message creates the peer again (createPeer)
+//	none or tombstone  none, or only a term and vote   absent: the next message creates the peer again (targetPeer)
 //	none               any other                       waiting. If no split can come, corrupt: the data is lost (checkWaiting)
 //	tombstone          any other                       destroyed
 func (s *Store) openRegion(data engine.Snapshot, id uint64) error {

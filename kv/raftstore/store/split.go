@@ -75,19 +75,20 @@ func (s *Store) addCreated(w *replica.Work) error {
 	return nil
 }
 
-// createLog makes sure that a region which this turn's splits create has a log on this store once the turn's write (Work.Log) is
-// durable. A new log starts at replica.InitialPosition, and the entry there is committed. Its term is 0, because this peer has promised
-// nothing: with a term, it might have promised a lease, and couldn't campaign at once. A write that creates a log must be synced
-// (Work.Durability), because the region's record follows it.
+// createLog makes sure that a region which this turn's splits create has a log once the turn's write (Work.Log) is done, and that
+// the region's peer keeps every promise that it has made on this store. It returns the peer's term, which is 0 if it has none.
+// Errors are those of the log (Config.Log).
 //
-// The store may already have something of the region:
+// A new log starts at replica.InitialPosition, which is committed. It must be synced (Work.Durability), or a crash could leave the
+// region's record without it. The split itself gives the peer no term: with a term it might have promised a lease, and couldn't
+// campaign at once.
 //
-//   - The log from before a crash that lost the region's record. Its Last is not zero. It stays as it is, even without entries: other
-//     peers rely on its vote.
-//   - The log of a peer without data, which a message has created before this store had the old region. Its Last is zero. The new log
-//     gets its term and vote. If that peer runs ([Store.peer]), the log on disk may not have them yet (Replica.HardState).
+// The region may be here already, in two ways:
 //
-// It returns the term that the region has on this store; 0 if there is none. Errors are those of the log.
+//   - A crash has lost its record, and the split is applied again. Then its log has a Last that is not zero, and other peers rely
+//     on all of it.
+//   - A message has created a peer without data, whose log has a zero Last. That peer may have voted. If it runs ([Store.peer]),
+//     the vote may not be on disk yet (Replica.HardState).
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -120,13 +121,11 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer adds the peer of a region that the last turn has created to the store. Its record and its log are written, so it is opened as
-// after a restart. Without waiting for an election timeout
+// runPeer starts the peer of a region that the last turn has created. Its record and its log are written, so it starts as after a
+// restart (replica.Open with s.shared, [Store.add]). Errors are those of replica.Open.
 //
-//   - it campaigns, if this store is to lead the region (NewRegion.Campaign);
-//   - it handles the vote requests that came too early (stepEarlyVotes).
-//
-// Errors are those of replica.Open.
+// Clients wait for the region, so it must get a leader without an election timeout: the peer campaigns if c.Campaign is set, and
+// handles the requests that were kept for it (keepEarlyVote; Replica.Step, with countRefusal for its error).
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
 	if err != nil {
@@ -152,8 +151,9 @@ func (s *Store) checkWaiting() error {
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote keeps a vote request, or a pre-vote request, that was refused because a split is pending, for the region's future peer
-// (stepEarlyVotes). Of all regions together, the newest maxEarlyVotes stay. Other messages are not kept, because a leader repeats them.
+// keepEarlyVote gets each message that is refused because a split is pending. A leader repeats its messages soon, but a candidate
+// only after an election timeout. So requests for votes and pre-votes, and no other messages, are kept in s.earlyVotes until their
+// peer runs. Of all regions together, the newest maxEarlyVotes stay.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return
@@ -164,7 +164,7 @@ func (s *Store) keepEarlyVote(msg *replica.Message) {
 	s.earlyVotes = append(s.earlyVotes, *msg)
 }
 
-// stepEarlyVotes passes the kept vote requests to their peer.
+// stepEarlyVotes passes the vote requests that were kept for a region to its peer, and forgets them.
 func (s *Store) stepEarlyVotes(p *peer) {
 	others := s.earlyVotes[:0]
 	for _, msg := range s.earlyVotes {
