@@ -1081,14 +1081,10 @@ var stages = []Stage{
 			{"kv/txn/mvcc/memcomparable/memcomparable.go", "Encode"},
 			{"kv/txn/mvcc/memcomparable/memcomparable.go", "Decode"},
 			{"kv/txn/mvcc/key.go", "Key.appendAt"},
-			{"kv/txn/mvcc/key.go", "splitVersion"},
-			{"kv/txn/mvcc/key.go", "Key.hasVersion"},
 			{"kv/txn/mvcc/reader.go", "Reader.Newest"},
 			{"kv/txn/mvcc/reader.go", "Reader.Change"},
-			{"kv/txn/mvcc/reader.go", "Version.before"},
 			{"kv/txn/mvcc/reader.go", "Reader.Get"},
 			{"kv/txn/mvcc/reader.go", "Reader.Outcome"},
-			{"kv/txn/mvcc/reader.go", "Reader.LastChange"},
 		},
 		Tests: []Test{
 			{Name: "TestEncodedKeysSortLikeKeys", Points: 4},
@@ -1238,8 +1234,6 @@ var stages = []Stage{
 			{"kv/client/percolator/resolve.go", "resolve"},
 			{"kv/client/percolator/resolve.go", "endDead"},
 			{"kv/client/percolator/commit.go", "commit.run"},
-			{"kv/client/percolator/commit.go", "commit.prewrite"},
-			{"kv/client/percolator/commit.go", "commit.commitPrimary"},
 		},
 		Tests: []Test{
 			{Name: "TestReadReturnsWhatHasAValue", Points: 3},

@@ -124,13 +124,26 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run commits the transaction. Afterwards outcome, commitTS and rest say what Finish has to do:
+// run locks all keys with their new values and commits the transaction. It claims no more than it knows. Afterwards outcome,
+// commitTS and rest say what Finish has to do:
 //
-//   - committed: the error is nil. rest has the keys that are still locked, none after a one-phase commit.
-//   - unknown: the error wraps ErrUndetermined. Either commitPrimary has returned that, or the prewrite of an async or one-phase
-//     commit has failed with an unanswered request. That request may still arrive and commit the transaction. Exception: if the
-//     prewrite's error is a refusal (isRefusal), the outcome is rolledBack.
-//   - rolledBack: any other error. rest has the keys that may be locked: all keys, if a prewrite is unanswered.
+//   - committed: the error is nil. rest has the keys that are still locked.
+//   - rolledBack: the transaction can never commit. rest has the keys that may be locked: all keys, if a prewrite is Unanswered.
+//   - unknown: a request that would commit the transaction may have arrived, or still may. The error wraps ErrUndetermined and its
+//     cause.
+//
+// The first phase sends [commit.request], which reads minCommitTS, async and onePhase. Only the parts that meet locks are sent
+// again, after [resolve], and only if checkWait allows it; checkWait reads unanswered.
+//
+// With async or onePhase, the prewrite may be the commit. It must not land below a transaction that has finished, so minCommitTS is
+// a new timestamp from the start. The transaction is committed at a part's OnePCCommitTS, without locks; or at the greatest
+// MinCommitTS, if all parts have one. A part that succeeds without one ends async for good. If such a prewrite fails while a
+// request is unanswered, the outcome is unknown, unless the error is a refusal (isRefusal) or neither async nor onePhase is left.
+//
+// Otherwise the commit of the primary decides (Cluster.CommitPrimary, with [commit.keys]). Its timestamp must be above all reads
+// that have missed the locks, so it is allocated after the prewrite (commitTimestamp), and is at least every MinCommitTS that a
+// store has named. A CommitTSExpiredError names a higher one, and needs another attempt. The cluster repeats requests, so any other
+// error may follow a success: only TxnLockNotFoundError proves a rollback.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction
@@ -158,20 +171,9 @@ func (c *commit) run(ctx context.Context) error {
 // lost pessimistic lock is no such reason: the other transaction may release the key unchanged.
 func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictError)) }
 
-// prewrite locks all keys with their new values; commit.request builds its requests. If a part meets locks of other
-// transactions, prewrite resolves them and repeats that part. Parts that have succeeded are not repeated. Even after an error,
-// rest has the keys that it has locked, and unanswered says whether any request was Unanswered.
-//
-// An async or one-phase commit must not commit below a transaction that has already finished. So its first request has a new
-// timestamp as minCommitTS. A part that succeeds without a MinCommitTS clears async, even if another part fails. onePhase may
-// stay as it is. After a success, one of these holds:
-//
-//   - commitTS is set: a store has committed the transaction in one phase.
-//   - async is still true: every part has returned a MinCommitTS. minCommitTS is now the greatest of them, and the transaction is
-//     committed there.
-//   - Neither: the transaction needs the second phase.
-//
-// It resolves locks only if checkWait allows that. Errors: those of checkWait, of resolve and of the cluster.
+// prewrite locks all keys with their new values. Even after an error, rest has the keys that it has locked, and unanswered says
+// whether any request was Unanswered. After a success, commitTS is set if a store has committed the transaction in one phase, and
+// async is still true if the transaction is committed at minCommitTS. Otherwise it needs the second phase.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async || c.onePhase {
 		// The stores choose the commit timestamp. It must be above the commit timestamps of all transactions so far.
@@ -243,16 +245,8 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 	return req
 }
 
-// commitPrimary commits the primary, after all keys are prewritten. This is the instant at which the transaction commits. The
-// commit timestamp is a new one (commitTimestamp), so that it is above all reads that have missed the locks. After a
-// CommitTSExpiredError it tries again, with at least the error's MinCommitTS, because a reader has passed the locks.
-//
-// The cluster repeats a request whose response is lost, so an error may follow a success. Only a TxnLockNotFoundError proves that the
-// transaction is not committed. After any other error of CommitPrimary the outcome is unknown, and the result wraps both
-// ErrUndetermined and that error.
-//
-// All keys that the primary's request can reach are committed with it: see Cluster.CommitPrimary. Afterwards outcome, commitTS
-// and rest are set as in run.
+// commitPrimary commits the primary, after all keys are prewritten. This is the instant at which the transaction commits.
+// Afterwards outcome, commitTS and rest are set as in run.
 func (c *commit) commitPrimary(ctx context.Context) error {
 	for {
 		commitTS, err := c.commitTimestamp(ctx)

@@ -49,7 +49,8 @@ func (k Key) User() ([]byte, error) {
 // timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
-// appendAt appends the key of the version with a timestamp to b: see At.
+// appendAt appends to b the stored key of the version at ts, as the top of this file draws it. A seek to that key must find the
+// newest version at or below ts.
 func (k Key) appendAt(b []byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
 }

@@ -39,8 +39,9 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of a key at or below ts, of any kind, rollbacks included. All reads share one iterator:
-// see Reader.iterator. Errors: those of the snapshot, engine.ErrCorrupt.
+// Newest returns the newest write record of a key at or below ts (decodeVersion), of any kind, rollbacks included. Its cost doesn't
+// depend on the number of versions. All reads share one iterator: see [Reader.iterator]. Errors: those of the snapshot,
+// engine.ErrCorrupt.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -53,8 +54,8 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest put or delete of a key at or below ts. If a lock or rollback record has a known LastChange, the
-// records between it and that change cost no moves of the iterator. Errors: those of the snapshot, engine.ErrCorrupt.
+// Change returns the newest put or delete of a key at or below ts. A contended key has thousands of lock and rollback records, so
+// the read must not visit those that it can skip ([Version.before]). Errors: those of the snapshot, engine.ErrCorrupt.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -131,12 +132,12 @@ const (
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction with this start timestamp ended on a key, and for Committed the commit timestamp. It looks
-// at write records only: a transaction whose outcome is Unknown may have a lock on the key.
-// Errors: those of the snapshot, engine.ErrCorrupt.
+// Outcome returns how the transaction with this start timestamp ended on a key, and for Committed the commit timestamp. It looks at
+// write records only: a transaction whose outcome is Unknown may have a lock on the key. A rollback may share its record with
+// another transaction's commit (Write.OverlappedRollback). Errors: those of the snapshot, engine.ErrCorrupt.
 //
-// Records that are older than startTS, or newer than the transaction's own record, cost no moves of the iterator. So the search
-// goes from startTS to newer records, which come earlier in the engine (Iterator.SeekLT, Prev).
+// Most transactions end soon after they begin, and may ask much later. So records that are older than startTS, or newer than the
+// transaction's own record, must cost no moves of the iterator.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {
