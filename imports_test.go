@@ -62,6 +62,7 @@ var directions = map[string][]string{
 	"kv/engine/enginetest":   {"kv/engine", "kv/engine/internal/..."},
 
 	"kv/raw":               {"kv/engine", "kv/region"},
+	"kv/backup":            {},
 	"kv/raftstore/command": {"kv/engine", "kv/region"},
 
 	"kv/txn/mvcc/memcomparable": {},

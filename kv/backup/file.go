@@ -1,0 +1,252 @@
+// The data file.
+//
+//	"tinykv backup 1\n" │ record │ record │ ... │ 0 │ XOR, Pairs, Bytes of the Checksum (8 bytes each)
+//
+//	record:  key length + 1 │ value length + 1, or 0 for a delete │ commit timestamp │ expiry │ key │ value │ CRC-32C (4 bytes)
+//
+// Numbers without a size are unsigned varints, and the others are big-endian.
+
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"hash/crc64"
+	"io"
+)
+
+const (
+	magic = "tinykv backup 1\n"
+	// maxPairBytes is more than any store accepts. It bounds what a Reader allocates for a damaged length.
+	maxPairBytes = 16 << 20
+	bufferBytes  = 64 << 10
+)
+
+// ErrDamaged means that a backup is not as it was written. Use another copy of it.
+var ErrDamaged = errors.New("the backup is damaged")
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	ecma       = crc64.MakeTable(crc64.ECMA)
+)
+
+// Pair is a user's key, not encoded, with its value.
+type Pair struct {
+	Key, Value []byte
+	CommitTS   uint64 // of a version; 0 if it is not kept
+	ExpiresAt  uint64 // of a raw pair, in seconds since 1970; 0: never
+	Deleted    bool   // the version is a delete, and has no value
+}
+
+// Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. Only keys and values count.
+type Checksum struct {
+	XOR   uint64 `json:"crc64xor"` // of the CRC-64 (ECMA) of each key followed by its value
+	Pairs uint64 `json:"total_kvs"`
+	Bytes uint64 `json:"total_bytes"` // the lengths of all keys and values together
+}
+
+// Add adds a pair to the set.
+func (c *Checksum) Add(key, value []byte) {
+	c.Merge(Checksum{XOR: crc64.Update(crc64.Checksum(key, ecma), ecma, value), Pairs: 1, Bytes: uint64(len(key) + len(value))})
+}
+
+// Merge adds a set of other pairs.
+func (c *Checksum) Merge(o Checksum) {
+	c.XOR ^= o.XOR
+	c.Pairs += o.Pairs
+	c.Bytes += o.Bytes
+}
+
+// Summary describes a complete data file.
+type Summary struct {
+	Checksum
+	Size   uint64 `json:"size"`   // of the file, in bytes
+	SHA256 []byte `json:"sha256"` // of the file
+}
+
+// tally computes the Summary of the bytes and pairs that pass through a Writer or a Reader.
+type tally struct {
+	sum     Checksum
+	size    uint64
+	digest  hash.Hash
+	lastKey []byte
+}
+
+// Write implements io.Writer.
+func (t *tally) Write(b []byte) (int, error) {
+	t.size += uint64(len(b))
+	return t.digest.Write(b)
+}
+
+// add counts a pair. It returns false if the key is not above the previous one.
+func (t *tally) add(p Pair) bool {
+	if t.sum.Pairs > 0 && bytes.Compare(p.Key, t.lastKey) <= 0 {
+		return false
+	}
+	t.lastKey = append(t.lastKey[:0], p.Key...)
+	t.sum.Add(p.Key, p.Value)
+	return true
+}
+
+func (t *tally) summary() Summary {
+	return Summary{Checksum: t.sum, Size: t.size, SHA256: t.digest.Sum(nil)}
+}
+
+// appendRecord appends the record of a pair to b, without its CRC.
+func appendRecord(b []byte, p Pair) []byte {
+	valueField := uint64(len(p.Value)) + 1
+	if p.Deleted {
+		valueField = 0
+	}
+	for _, n := range []uint64{uint64(len(p.Key)) + 1, valueField, p.CommitTS, p.ExpiresAt} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return append(append(b, p.Key...), p.Value...)
+}
+
+// Writer writes a data file.
+type Writer struct {
+	out    *bufio.Writer // keeps its first error, and returns it from each later call
+	tally  tally
+	record []byte
+}
+
+// NewWriter begins a data file. The caller syncs and closes out after Finish.
+func NewWriter(out io.Writer) *Writer {
+	w := &Writer{tally: tally{digest: sha256.New()}}
+	w.out = bufio.NewWriterSize(io.MultiWriter(out, &w.tally), bufferBytes)
+	_, _ = w.out.WriteString(magic)
+	return w
+}
+
+// Add appends a pair, and keeps none of its memory. It is an error if the key is not above the previous one.
+func (w *Writer) Add(p Pair) error {
+	if p.Deleted {
+		p.Value = nil
+	}
+	if size := len(p.Key) + len(p.Value); size > maxPairBytes {
+		return fmt.Errorf("key %.60q: a pair of %d bytes, at most %d", p.Key, size, maxPairBytes)
+	}
+	if !w.tally.add(p) {
+		return fmt.Errorf("key %.60q is not above the previous one, %.60q", p.Key, w.tally.lastKey)
+	}
+	w.record = appendRecord(w.record[:0], p)
+	w.record = binary.BigEndian.AppendUint32(w.record, crc32.Checksum(w.record, castagnoli))
+	_, err := w.out.Write(w.record)
+	return err
+}
+
+// Finish writes the end of the file.
+func (w *Writer) Finish() (Summary, error) {
+	_ = w.out.WriteByte(0)
+	_ = binary.Write(w.out, binary.BigEndian, w.tally.sum)
+	if err := w.out.Flush(); err != nil {
+		return Summary{}, err
+	}
+	return w.tally.summary(), nil
+}
+
+// Reader reads a data file.
+type Reader struct {
+	in     *bufio.Reader
+	tally  tally
+	record []byte
+	err    error // returned by each call of Next from now on
+}
+
+// NewReader returns a Reader of the data file in.
+func NewReader(in io.Reader) *Reader {
+	r := &Reader{tally: tally{digest: sha256.New()}}
+	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)
+	got := make([]byte, len(magic))
+	if r.err = r.read(got); r.err == nil && string(got) != magic {
+		r.err = fmt.Errorf("%w: the file begins with %q, not with %q", ErrDamaged, got, magic)
+	}
+	return r
+}
+
+// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete file; ErrDamaged; those of the
+// underlying reader.
+func (r *Reader) Next() (p Pair, _ error) {
+	if r.err == nil {
+		p, r.err = r.next()
+	}
+	return p, r.err
+}
+
+// Summary describes the file, once Next has returned io.EOF. Compare it with the Writer's to detect a file that was replaced.
+func (r *Reader) Summary() Summary { return r.tally.summary() }
+
+func (r *Reader) next() (Pair, error) {
+	var header [4]uint64
+	for i := range header {
+		b, err := r.in.Peek(binary.MaxVarintLen64) // the end of a complete file is longer than this
+		if err != nil {
+			return Pair{}, r.cut(err)
+		}
+		var size int
+		if header[i], size = binary.Uvarint(b); size <= 0 {
+			return Pair{}, r.damaged("a number is too long")
+		}
+		_, _ = r.in.Discard(size)
+		if header[0] == 0 {
+			return Pair{}, r.end()
+		}
+	}
+	keySize, valueSize := header[0]-1, max(header[1], 1)-1
+	if keySize > maxPairBytes || valueSize > maxPairBytes-keySize {
+		return Pair{}, r.damaged("a pair is too long")
+	}
+	size := keySize + valueSize
+	b := make([]byte, size+crc32.Size)
+	if err := r.read(b); err != nil {
+		return Pair{}, err
+	}
+	p := Pair{Key: b[:keySize:keySize], Value: b[keySize:size:size], CommitTS: header[2], ExpiresAt: header[3], Deleted: header[1] == 0}
+	r.record = appendRecord(r.record[:0], p)
+	if crc32.Checksum(r.record, castagnoli) != binary.BigEndian.Uint32(b[size:]) {
+		return Pair{}, r.damaged("a record has the wrong CRC")
+	}
+	if !r.tally.add(p) {
+		return Pair{}, r.damaged("the keys don't ascend")
+	}
+	return p, nil
+}
+
+// end checks what follows the last record, and returns io.EOF if it is right.
+func (r *Reader) end() error {
+	var want Checksum
+	if err := binary.Read(r.in, binary.BigEndian, &want); err != nil {
+		return r.cut(err)
+	}
+	if want != r.tally.sum {
+		return r.damaged("the checksum of all pairs is wrong")
+	}
+	if _, err := r.in.ReadByte(); err != nil {
+		return err
+	}
+	return r.damaged("the file goes on after its end")
+}
+
+func (r *Reader) read(b []byte) error {
+	_, err := io.ReadFull(r.in, b)
+	return r.cut(err)
+}
+
+// cut turns an early end of the file into ErrDamaged.
+func (r *Reader) cut(err error) error {
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		return r.damaged("the file ends early")
+	}
+	return err
+}
+
+func (r *Reader) damaged(how string) error {
+	return fmt.Errorf("%w: after %d pairs, %s", ErrDamaged, r.tally.sum.Pairs, how)
+}
