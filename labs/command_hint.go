@@ -107,6 +107,7 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
 	fmt.Fprintf(&b, "\nTo see one: go run ./labs hint %s\n", hints[0].ID())
+	fmt.Fprintf(&b, "The last hint, the reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

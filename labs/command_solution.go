@@ -85,11 +85,23 @@ func showSolution(out io.Writer, here *workspace.Tree, stages []course.Stage, fu
 		return err
 	}
 	for _, stage := range stages {
-		functions, err := starter.Solution(reference, stage, function)
+		solution, err := starter.Solution(reference, stage)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, strings.Join(functions, "\n\n"))
+		var names, texts []string
+		for _, d := range solution {
+			if d.Role != starter.Helper {
+				names = append(names, d.Name)
+			}
+			if function == "" || function == d.Name {
+				texts = append(texts, "// "+d.File+"\n"+d.Text)
+			}
+		}
+		if len(texts) == 0 {
+			return fmt.Errorf("stage %s has no function %q: it has %s", stage.ID, function, strings.Join(names, ", "))
+		}
+		fmt.Fprintln(out, strings.Join(texts, "\n\n"))
 	}
 	return nil
 }
@@ -121,7 +133,7 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 
 // confirmed asks whether to continue, and reports whether the answer is yes.
 func confirmed(in io.Reader, out io.Writer) bool {
-	fmt.Fprint(out, "A hint teaches more (labs hint). Replace the files? [y/N] ")
+	fmt.Fprint(out, "A hint teaches more (labs hint, labs outline). Replace the files? [y/N] ")
 	var answer string
 	_, _ = fmt.Fscanln(in, &answer)
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))

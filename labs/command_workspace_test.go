@@ -73,6 +73,14 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "not implemented in "+second.ID)
 
+	lean := stages[3]
+	out, err = typed(t, outlineCommand(), "", lean.ID)
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "added ")
+	out, err = typed(t, outlineCommand(), "", lean.ID)
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "Nothing to add")
+
 	// The first stage is complete, so catchup keeps the learner's code unless it is told to replace all stages.
 	mine := readFile(t, file) + "\n// mine\n"
 	require.NoError(t, os.WriteFile(file, []byte(mine), 0o644))

@@ -11,14 +11,14 @@ import (
 
 // Stage is an exercise of two to four hours with at most three new ideas.
 type Stage struct {
-	ID        string // "1a": unique, and its first character is the project
-	Project   int    // 1 for 1a and 1b
-	Title     string // a few words
-	Handout   string // "labs/handouts/1a.md"
-	Functions []Function
-	TestDir   string // "labs/tests/1a": the package of the graded tests
-	Tests     []Test // in the order in which a learner makes them pass
-	NeedsC    bool   // the tests need a C compiler
+	ID        string     // "1a": unique, and its first character is the project
+	Project   int        // 1 for 1a and 1b
+	Title     string     // a few words
+	Handout   string     // "labs/handouts/1a.md"
+	Functions []Function // the entry points; package starter computes their helpers. Project 1 lists those too: it begins with its outline
+	TestDir   string     // "labs/tests/1a": the package of the graded tests
+	Tests     []Test     // in the order in which a learner makes them pass
+	NeedsC    bool       // the tests need a C compiler
 
 	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil if the stubs panic.
 	Slow map[string]string
@@ -27,7 +27,7 @@ type Stage struct {
 // IsOptimization reports whether the learner makes correct functions faster, instead of writing them.
 func (s Stage) IsOptimization() bool { return s.Slow != nil }
 
-// Function is a function that the learner implements.
+// Function is a function of which the learner gets a stub.
 type Function struct {
 	File string // "kv/engine/badger/read.go", from the root of the tree
 	Name string // "Open", or "snapshot.Get": the receiver's type without *, a dot, the name

@@ -100,7 +100,7 @@ func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 
 func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 	tree := func(body string) overlay.Files {
-		return overlay.Files{"box/box.go": []byte("package box\nfunc Get(n int) int {" + body + "}")}
+		return overlay.Files{"box/box.go": []byte("package box\n// Get gets.\nfunc Get(n int) int {" + body + "}")}
 	}
 	reference := tree("sum := n + 1; return sum")
 	for body, copied := range map[string]bool{

@@ -7,49 +7,49 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
-	"path"
+	"slices"
 	"strings"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
 )
 
-// Copied returns a notice for each stage in which more than half of the functions equal the reference's, apart from comments, layout and
+// Copied returns a notice for each stage in which the learner has more than half of the reference's functions, apart from comments, layout and
 // names. Fewer prove little: a short function has only one natural form.
 func Copied(learner, reference overlay.Files, stages []course.Stage) (notices []string) {
 	for _, s := range stages {
-		theirs, ours := shapes(learner, s), shapes(reference, s)
-		equal := 0
-		for _, f := range s.Functions {
-			if key := path.Dir(f.File) + " " + f.Name; ours[key] != "" && ours[key] == theirs[key] {
-				equal++
+		solution, _ := starter.Solution(reference, s) // if the reference is broken, the grade says so
+		var theirs []string
+		for _, name := range s.Files() {
+			theirs = append(theirs, shapes(string(learner[name]))...)
+		}
+		equal, all := 0, 0
+		for _, d := range solution {
+			for _, ours := range shapes("package p\n" + d.Text) {
+				all++
+				if slices.Contains(theirs, ours) {
+					equal++
+				}
 			}
 		}
-		if 2*equal > len(s.Functions) {
+		if 2*equal > all {
 			notices = append(notices, fmt.Sprintf("stage %s equals the reference in %d of its %d functions, apart from comments and names",
-				s.ID, equal, len(s.Functions)))
+				s.ID, equal, all))
 		}
 	}
 	return notices
 }
 
-// shapes returns the shapes of the functions in the files of a stage, by directory and name.
-func shapes(tree overlay.Files, s course.Stage) map[string]string {
-	all := map[string]string{}
-	for _, name := range s.Files() {
-		file, err := parser.ParseFile(token.NewFileSet(), name, string(tree[name]), parser.SkipObjectResolution)
-		if err != nil {
-			continue
-		}
-		for _, decl := range file.Decls {
-			if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil {
-				receiver := ""
-				if f.Recv != nil && len(f.Recv.List) == 1 {
-					receiver = strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*") + "."
-				}
-				all[path.Dir(name)+" "+receiver+f.Name.Name] = shape(f.Body)
-			}
+// shapes returns the shapes of the functions in a file, or nothing if it can't be parsed.
+func shapes(source string) (all []string) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil
+	}
+	for _, decl := range file.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil {
+			all = append(all, shape(f.Body))
 		}
 	}
 	return all

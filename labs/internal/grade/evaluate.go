@@ -91,8 +91,12 @@ var (
 // findStubs returns the stubs whose panics are in the output, in that order.
 func findStubs(output string, p place) []string {
 	var stubs []string
-	for _, text := range course.StubPanic.FindAllString(output, -1) {
-		if stub := p.stubs[text]; stub != "" && !slices.Contains(stubs, stub) {
+	for _, m := range course.StubPanic.FindAllStringSubmatch(output, -1) {
+		stub := p.stubs[m[0]]
+		if _, known := course.ByID(m[1]); known && stub == "" {
+			stub = m[2] + " of the outline of " + m[1]
+		}
+		if stub != "" && !slices.Contains(stubs, stub) {
 			stubs = append(stubs, stub)
 		}
 	}

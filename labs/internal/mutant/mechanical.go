@@ -18,12 +18,13 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
 )
 
 // excuses lists the mechanical mutants that no test of their stage can kill, with the reasons.
 const excuses = "labs/mutants/mechanical.toml"
 
-// Mechanical returns mutants of the functions that a stage asks for. Each has one of these changes:
+// Mechanical returns mutants of a stage's entry points and helpers. Each has one of these changes:
 //
 //	a condition, or an operand of && and ||    always true, or always false
 //	< and <=, > and >=                         the other one of the two
@@ -35,7 +36,11 @@ const excuses = "labs/mutants/mechanical.toml"
 // Some do not compile, because a variable is no longer used: Run reports them as Broken, which says nothing about the
 // tests. A survivor shows a clause of a contract that no test checks, or code without effect.
 func Mechanical(root string, stage course.Stage) ([]Entry, error) {
-	tree, err := overlay.ReadFiles(root, stage.Files())
+	tree, err := overlay.Read(root)
+	if err != nil {
+		return nil, err
+	}
+	solution, err := starter.Solution(tree, stage)
 	if err != nil {
 		return nil, err
 	}
@@ -44,15 +49,15 @@ func Mechanical(root string, stage course.Stage) ([]Entry, error) {
 		return nil, err
 	}
 	var entries []Entry
-	for _, f := range stage.Functions {
+	for _, f := range solution {
+		if !f.IsFunction {
+			continue
+		}
 		src, err := parse(f.File, tree[f.File])
 		if err != nil {
 			return nil, fmt.Errorf("read the functions of stage %s: %w", stage.ID, err)
 		}
 		decl := src.functions[f.Name]
-		if decl == nil {
-			return nil, fmt.Errorf("there is no %s", f)
-		}
 		seen := map[string]int{}
 		for _, c := range changesOf(src, decl) {
 			name := fmt.Sprintf("%s: %s", f.Name, c.description)

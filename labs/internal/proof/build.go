@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,27 +20,46 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// checkStarter compiles and vets the starter that begins with the first of the stages, tests included. Later starters
-// consist of the same stubs and of files of the reference.
+// checkStarter vets the starter of all stages to check at once, tests included, and compiles it with their outlines. Other starters
+// consist of the same stubs and of files of the reference. Exported declarations stay, so only the packages of the stages can break. An
+// outline only adds what nothing calls, so the other checks hold for both forms.
 func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.ID != p.Stages[0].ID {
 		return nil, nil
 	}
-	stubs, err := starter.Stubs(p.Reference, course.From(p.Table, s.ID)...)
+	stubs, err := starter.Stubs(p.Reference, p.Stages...)
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	return p.vet(ctx, stubs)
+	var packages []string
+	outlines := stubs
+	for _, s := range p.Stages {
+		outline, err := starter.Outline(outlines.Over(p.Reference), p.Reference, s)
+		if err != nil {
+			return []string{err.Error()}, nil
+		}
+		if len(outline.Skipped) > 0 {
+			return []string{fmt.Sprintf("the outline lacks %v", outline.Skipped)}, nil
+		}
+		outlines = outline.Changes.Over(outlines)
+		for _, file := range s.Files() {
+			packages = append(packages, "./"+path.Dir(file))
+		}
+	}
+	if problems, err := p.goCommand(ctx, "vet", stubs, packages); problems != nil || err != nil {
+		return problems, err
+	}
+	return p.goCommand(ctx, "build", outlines, packages)
 }
 
-// vet runs go vet with changes laid over the reference. If go vet fails, its output is returned as the problem.
-func (p *prover) vet(ctx context.Context, changes overlay.Files) ([]string, error) {
+// goCommand runs go vet or go build with changes laid over the reference. If it fails, its output is returned as the problem.
+func (p *prover) goCommand(ctx context.Context, verb string, changes overlay.Files, packages []string) ([]string, error) {
 	mounted, err := overlay.Mount(p.root, changes)
 	if err != nil {
 		return nil, err
 	}
 	defer mounted.Close()
-	cmd := exec.CommandContext(ctx, "go", append([]string{"vet", mounted.Flag(), "-trimpath"}, p.patterns()...)...)
+	cmd := exec.CommandContext(ctx, "go", append([]string{verb, mounted.Flag(), "-trimpath"}, packages...)...)
 	cmd.Dir = p.root
 	output, err := cmd.CombinedOutput()
 	var failed *exec.ExitError
@@ -49,32 +69,9 @@ func (p *prover) vet(ctx context.Context, changes overlay.Files) ([]string, erro
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.As(err, &failed):
-		return []string{"go vet:\n" + strings.TrimSpace(mounted.Origin(string(output)))}, nil
+		return []string{"go " + verb + ":\n" + strings.TrimSpace(mounted.Origin(string(output)))}, nil
 	}
-	return nil, fmt.Errorf("run go vet: %w", err)
-}
-
-// patterns returns the packages that stubs can break. Within labs these are only the graded tests.
-func (p *prover) patterns() []string {
-	var patterns []string
-	for name := range p.Reference {
-		top, rest, below := strings.Cut(name, "/")
-		if !below || !strings.HasSuffix(name, ".go") {
-			continue
-		}
-		pattern := "./" + top + "/..."
-		if top == "labs" {
-			if !strings.HasPrefix(rest, "tests/") {
-				continue
-			}
-			pattern = "./labs/tests/..."
-		}
-		if !slices.Contains(patterns, pattern) {
-			patterns = append(patterns, pattern)
-		}
-	}
-	slices.Sort(patterns)
-	return patterns
+	return nil, fmt.Errorf("run go %s: %w", verb, err)
 }
 
 // checkRed runs the stage's tests with stubs for its functions. The other stages are the reference's, as when a learner's

@@ -3,10 +3,10 @@
 // Checks of each stage, in a copy of the reference:
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each function has a contract
-//	handout     the files and functions that it names exist; it names each function of the stage and has hints
+//	handout     the files and functions that it names exist; it names each stub and no helper, and has hints
 //	corpus      the edits of the mutants and variants fit the reference
 //	secret      no file of the stage's workspace contains the body of one of its functions
-//	starter     the first of the stages to check: with stubs from there on, everything compiles and vets
+//	starter     once for all stages to check: their packages vet with stubs, and compile with the outlines
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
 //	            and passes all other tests
 //	first       the handout's first test needs only the functions that the handout names before

@@ -78,13 +78,14 @@ var (
 	callWord   = regexp.MustCompile(`^([A-Za-z_]\w*)\(\)$`)
 )
 
-// checkHandout checks that the names in the handout exist in the starter, and that it names each function of the stage.
+// checkHandout checks that the names in the handout exist in the starter, and that it names each stub. The comments in the stage's files
+// must not name helpers either.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
 		return []string{s.Handout + " is not there"}, nil
 	}
-	stubs, err := p.stubsFrom(s)
+	names, err := p.starterNames()
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
@@ -92,14 +93,17 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	report := func(line int, format string, args ...any) {
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
-	names := p.namesOf(stubs.Over(p.Reference))
-	removed := p.removedHelpers(stubs, s)
 	for _, w := range words {
-		if removed[w.text[strings.LastIndex(w.text, ".")+1:]] {
-			report(w.line, "names the helper %s, which the starter leaves out: name it in a contract to keep it", w.text)
-		} else if problem := names.unknown(w.text); problem != "" {
+		name := strings.TrimSuffix(w.text[strings.LastIndex(w.text, ".")+1:], "()")
+		if names.absent[name] && name == strings.ToLower(name) {
+			report(w.line, namesAHelper, name)
+		} else if problem := names.unknown(w.text); problem != "" && !names.absent[name] {
 			report(w.line, "%s", problem)
 		}
+	}
+	problems = append(problems, names.helpersIn(s.Handout)...)
+	for _, file := range s.Files() {
+		problems = append(problems, names.helpersIn(file)...)
 	}
 	for _, b := range blocks {
 		kind, word, _ := strings.Cut(b.info, " ")
@@ -136,17 +140,42 @@ func (p *prover) stubsFrom(first course.Stage) (overlay.Files, error) {
 	return all, nil
 }
 
-// removedHelpers returns the names of the functions that the stage's files have in the reference, but not in the starter.
-func (p *prover) removedHelpers(stubs overlay.Files, s course.Stage) map[string]bool {
-	before, after := overlay.Files{}, overlay.Files{}
-	for _, file := range s.Files() {
-		before[file], after[file] = p.Reference[file], stubs[file]
+// starterNames returns the names in the starter of the whole course.
+func (p *prover) starterNames() (*nameTable, error) {
+	if p.names != nil {
+		return p.names, nil
 	}
-	removed := p.namesOf(before).all
-	for name := range p.namesOf(after).all {
-		delete(removed, name)
+	stubs, err := p.stubsFrom(p.Table[0])
+	if err != nil {
+		return nil, err
 	}
-	return removed
+	p.names = namesOf(stubs.Over(p.Reference))
+	before := overlay.Files{}
+	for file := range stubs {
+		if !strings.HasSuffix(file, "_test.go") {
+			before[file] = p.Reference[file]
+		}
+	}
+	p.names.absent = namesOf(before).all
+	maps.DeleteFunc(p.names.absent, func(name string, _ bool) bool { return p.names.all[name] })
+	return p.names, nil
+}
+
+const namesAHelper = "names the helper %s, which the starter leaves out: describe the behaviour, or give the helper by naming it in a contract"
+
+// helpersIn returns a problem for each camel-case name of a helper in a file of the starter. Other names may be ordinary words.
+func (t *nameTable) helpersIn(file string) (problems []string) {
+	for i, line := range strings.Split(string(t.tree[file]), "\n") {
+		if strings.HasSuffix(file, ".go") {
+			_, line, _ = strings.Cut(line, "//")
+		}
+		for _, name := range starter.Words(line) {
+			if t.absent[name] && name != strings.ToLower(name) {
+				problems = append(problems, fmt.Sprintf("%s:%d: "+namesAHelper, file, i+1, name))
+			}
+		}
+	}
+	return problems
 }
 
 // sameMethod reports whether a name such as "(*snapshot).Get" or "badger.Open" refers to the function in the table.
@@ -163,11 +192,12 @@ type nameTable struct {
 	bases    map[string]bool            // of files, without directory
 	packages map[string]map[string]bool // by package: its top-level names
 	members  map[string]map[string]bool // by type: its methods and fields
-	all      map[string]bool            // of functions and methods, without package and type
+	all      map[string]bool            // of declarations, methods and fields, without package and type
+	absent   map[string]bool            // like all, of what only the reference has
 	foreign  map[string]bool            // of imported packages outside the module: badger, context
 }
 
-func (p *prover) namesOf(tree overlay.Files) *nameTable {
+func namesOf(tree overlay.Files) *nameTable {
 	t := &nameTable{
 		tree: tree, dirs: map[string]bool{}, bases: map[string]bool{}, packages: map[string]map[string]bool{},
 		members: map[string]map[string]bool{}, all: map[string]bool{}, foreign: map[string]bool{},
@@ -181,15 +211,9 @@ func (p *prover) namesOf(tree overlay.Files) *nameTable {
 		if !strings.HasSuffix(name, ".go") {
 			continue
 		}
-		file := p.parsed[string(content)]
-		if file == nil {
-			var err error
-			if file, err = parser.ParseFile(token.NewFileSet(), name, content, parser.SkipObjectResolution); err != nil {
-				continue
-			}
-			p.parsed[string(content)] = file
+		if file, err := parser.ParseFile(token.NewFileSet(), name, content, parser.SkipObjectResolution); err == nil {
+			t.addFile(file)
 		}
-		t.addFile(file)
 	}
 	return t
 }
@@ -230,9 +254,11 @@ func (t *nameTable) addSpec(pkg string, s ast.Spec) {
 	case *ast.ValueSpec:
 		for _, id := range s.Names {
 			put(t.packages, pkg, id.Name)
+			t.all[id.Name] = true
 		}
 	case *ast.TypeSpec:
 		put(t.packages, pkg, s.Name.Name)
+		t.all[s.Name.Name] = true
 		var fields *ast.FieldList
 		switch typ := s.Type.(type) {
 		case *ast.StructType:

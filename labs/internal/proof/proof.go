@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"go/ast"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -76,9 +75,10 @@ type prover struct {
 
 	playground *playground // of checkPlay; nil before its first stage
 
-	// Caches of checkHandout: the starters of two stages have most files in common.
+	// Caches: the starters of two stages have most files in common.
 	stubs  map[string]overlay.Files // by stage
-	parsed map[string]*ast.File     // by content
+	tokens map[string][]byte        // by content
+	names  *nameTable               // of the starter of the whole course
 }
 
 // Run checks the stages and returns the problems. An error means that a check could not run, for example without a go
@@ -150,7 +150,7 @@ func newProver(ctx context.Context, opts Options) (*prover, error) {
 		return nil, err
 	}
 	p := &prover{Options: opts, dir: dir, root: filepath.Join(dir, "reference"),
-		stubs: map[string]overlay.Files{}, parsed: map[string]*ast.File{}}
+		stubs: map[string]overlay.Files{}, tokens: map[string][]byte{}}
 	if err := opts.Reference.WriteTo(p.root); err != nil {
 		os.RemoveAll(dir)
 		return nil, fmt.Errorf("copy the reference: %w", err)

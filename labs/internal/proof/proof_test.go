@@ -130,7 +130,7 @@ var breakages = map[string]breakage{
 			{File: addText, Old: "sh fails", New: "sh fail"},
 		},
 		want: []string{
-			"1a.md:3: names kv/a/b.go", "a has no Min", "names kv/b", "file sub_test.go", "a has no Sub", "function pad",
+			"1a.md:3: names kv/a/b.go", "a has no Min", "names kv/b", "file sub_test.go", "a has no Sub", "helper pad",
 			`marked "fail"`,
 		},
 	},
@@ -157,7 +157,7 @@ var breakages = map[string]breakage{
 	},
 	"a starter that does not compile": {
 		check: "starter", stage: "1a",
-		edits: []overlay.Edit{{File: code, Old: "import \"strings\"", New: "import \"strings\"\n\nvar x int = \"x\""}},
+		edits: []overlay.Edit{{File: code, Old: "import \"strings\"", New: "import \"strings\"\n\nvar X int = \"x\""}},
 		want:  []string{"kv/a/a.go:4:13: cannot use"}, // the starter has no import, so it is line 4
 	},
 	"tests that call no stub": {

@@ -47,13 +47,13 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 			problems = append(problems, fmt.Sprintf("shares the tests in %s with stage %s", s.TestDir, other.ID))
 		}
 	}
-	contracts, err := starter.Contracts(p.Reference, s)
+	solution, err := starter.Solution(p.Reference, s)
 	if err != nil {
 		return append(problems, err.Error()), nil
 	}
-	for _, f := range s.Functions {
-		if words := len(strings.Fields(contracts[f.Name])); words < minContractWords {
-			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", f.Name, words))
+	for _, d := range solution {
+		if words := len(strings.Fields(d.Doc)); d.Role != starter.Helper && words < minContractWords {
+			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", d.Name, words))
 		}
 	}
 	if s.ID == p.Table[0].ID {
@@ -122,31 +122,34 @@ func checkCorpus(_ context.Context, p *prover, s course.Stage) (problems []strin
 // minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by chance.
 const minSecretTokens = 20
 
-// checkSecret searches the workspace that begins with the stage for the bodies of its functions.
+// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It takes the workspace that begins with the stage,
+// in which most is given.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
-	files, err := workspace.Files(p.Reference, p.Table, s.ID)
+	stubs, err := p.stubsFrom(s)
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
-	solution, err := starter.Solution(p.Reference, s, "")
+	solution, err := starter.Solution(p.Reference, s)
 	if err != nil {
 		return []string{err.Error()}, nil
 	}
 	bodies := map[string][]byte{} // by the function's signature
-	for _, text := range solution {
-		_, function, _ := strings.Cut(text, "\nfunc ")
+	for _, d := range solution {
+		_, function, _ := strings.Cut("\n"+d.Text, "\nfunc ")
 		signature, body, _ := strings.Cut(function, "{")
 		if tokens, n := tokensOf([]byte(body)); n >= minSecretTokens {
 			bodies[strings.TrimSpace(signature)] = tokens
 		}
 	}
-	for _, name := range files.Paths() {
-		if strings.HasPrefix(name, workspace.Dir+"/") {
+	for name, content := range stubs.Over(p.Reference) {
+		if !workspace.IsHandedOut(name) {
 			continue
 		}
-		text, _ := tokensOf(files[name])
+		if p.tokens[string(content)] == nil {
+			p.tokens[string(content)], _ = tokensOf(content)
+		}
 		for function, body := range bodies {
-			if bytes.Contains(text, body) {
+			if bytes.Contains(p.tokens[string(content)], body) {
 				problems = append(problems, fmt.Sprintf("the body of %s is in %s", function, name))
 			}
 		}

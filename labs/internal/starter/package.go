@@ -1,19 +1,17 @@
+// A package of the reference, divided into what is given and what the learner of a stage writes.
+
 package starter
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"go/ast"
-	"go/format"
 	"go/parser"
 	"go/token"
 	"go/types"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
@@ -24,19 +22,40 @@ type pkg struct {
 	stage     course.Stage
 	reference overlay.Files
 	fset      *token.FileSet
-	files     map[string]*ast.File // by path in the tree
+	files     map[string]*ast.File // by path in the tree, with the package's own tests
+	own       []string             // the paths of the stage's files, sorted
 	info      types.Info
-	functions map[*ast.FuncDecl]string // those of the stage, with their names in the course table
-	helpers   map[*ast.FuncDecl]bool   // unexported functions that only the bodies of the stage's functions call
+
+	entries map[*ast.FuncDecl]string // the entry points, with their names in the course table
+	called  map[*ast.FuncDecl]bool   // the entry points that given code uses
+
+	// absent has what the starter leaves out, with the names that it declares. A key is a declaration, or the fields of a struct.
+	absent map[ast.Node][]*ast.Ident
 }
 
-// load parses a package, its own tests included, and finds the functions of the stage. Tests of the external test
-// package can't call unexported functions, so they don't matter here.
-func load(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
+// load returns the packages that contain the files of a stage.
+func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
+	var packages []*pkg
+	var dirs []string
+	for _, file := range s.Files() {
+		if dir := path.Dir(file); !slices.Contains(dirs, dir) {
+			p, err := loadDir(reference, dir, s)
+			if err != nil {
+				return nil, fmt.Errorf("make the starter: stage %s: %w", s.ID, err)
+			}
+			packages, dirs = append(packages, p), append(dirs, dir)
+		}
+	}
+	return packages, nil
+}
+
+// loadDir parses a package and divides it. Tests of the external test package can't use unexported names, so they don't matter.
+func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
 	p := &pkg{
 		stage: s, reference: reference, fset: token.NewFileSet(), files: map[string]*ast.File{},
-		info:      types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}},
-		functions: map[*ast.FuncDecl]string{}, helpers: map[*ast.FuncDecl]bool{},
+		own:     slices.DeleteFunc(s.Files(), func(file string) bool { return path.Dir(file) != dir }),
+		info:    types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}},
+		entries: map[*ast.FuncDecl]string{}, called: map[*ast.FuncDecl]bool{}, absent: map[ast.Node][]*ast.Ident{},
 	}
 	var files []*ast.File
 	for _, name := range reference.Dir(dir).Paths() {
@@ -65,7 +84,7 @@ func load(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
 			return nil, err
 		}
 	}
-	p.findHelpers()
+	p.findAbsent()
 	return p, nil
 }
 
@@ -83,7 +102,7 @@ func (p *pkg) findFunction(f course.Function) error {
 			if d.Body == nil || strings.TrimSpace(d.Doc.Text()) == "" {
 				return fmt.Errorf("%s needs a doc comment, which is the learner's contract, and a body", f)
 			}
-			p.functions[d] = f.Name
+			p.entries[d] = f.Name
 			return nil
 		}
 	}
@@ -105,179 +124,167 @@ func functionName(d *ast.FuncDecl) string {
 	return types.ExprString(receiver) + "." + d.Name.Name
 }
 
-// findHelpers begins with all unexported functions in the stage's files and drops each one that is called from
-// elsewhere.
-func (p *pkg) findHelpers() {
-	for _, name := range p.stage.Files() {
-		if p.files[name] == nil {
-			continue
+// declared returns the names that a declaration adds to its package.
+func declared(d ast.Decl) (names []*ast.Ident) {
+	if f, ok := d.(*ast.FuncDecl); ok {
+		return []*ast.Ident{f.Name}
+	}
+	for _, s := range d.(*ast.GenDecl).Specs {
+		switch s := s.(type) {
+		case *ast.TypeSpec:
+			names = append(names, s.Name)
+		case *ast.ValueSpec:
+			names = append(names, s.Names...)
 		}
+	}
+	return names
+}
+
+// structOf returns the name and the fields of the struct that a declaration declares, or nil.
+func structOf(d ast.Decl) (string, *ast.FieldList) {
+	if g, ok := d.(*ast.GenDecl); ok && g.Tok == token.TYPE && len(g.Specs) == 1 {
+		spec := g.Specs[0].(*ast.TypeSpec)
+		if s, ok := spec.Type.(*ast.StructType); ok {
+			return spec.Name.Name, s.Fields
+		}
+	}
+	return "", nil
+}
+
+// findAbsent begins with everything private in the stage's files. It then gives back what given code uses, and what a contract or a
+// slow version names.
+func (p *pkg) findAbsent() {
+	public := func(id *ast.Ident) bool { return id.IsExported() || id.Name == "_" || id.Name == "init" }
+	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if ok && p.functions[f] == "" && !f.Name.IsExported() && f.Name.Name != "init" {
-				p.helpers[f] = true
+			f, _ := d.(*ast.FuncDecl)
+			if names := declared(d); len(names) > 0 && p.entries[f] == "" && !slices.ContainsFunc(names, public) {
+				p.absent[d] = names
 			}
-		}
-	}
-	for _, file := range p.files {
-		p.eachGiven(file, p.keep)
-	}
-	for f, name := range p.functions {
-		for h, unused := range p.helpers {
-			if unused && (names(f.Doc.Text(), h) || strings.Contains(p.stage.Slow[name], h.Name.Name+"(")) {
-				p.helpers[h] = false
-				p.keep(h)
-			}
-		}
-	}
-}
-
-// names reports whether a contract names a function: [decide], Server.decide, or a camel-case name such as latchShared.
-func names(contract string, f *ast.FuncDecl) bool {
-	name := f.Name.Name
-	if strings.Contains(contract, "["+name+"]") || f.Recv != nil && strings.Contains(contract, functionName(f)) {
-		return true
-	}
-	words := strings.FieldsFunc(contract, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	return strings.ContainsFunc(name, unicode.IsUpper) && slices.Contains(words, name)
-}
-
-// eachGiven visits the parts of a file that the starter keeps: the declarations, but only the signatures of the stage's functions.
-func (p *pkg) eachGiven(file *ast.File, visit func(ast.Node)) {
-	for _, d := range file.Decls {
-		f, _ := d.(*ast.FuncDecl)
-		switch {
-		case f != nil && p.functions[f] != "":
-			if f.Recv != nil {
-				visit(f.Recv)
-			}
-			visit(f.Type)
-		case f == nil || !p.helpers[f]:
-			visit(d)
-		}
-	}
-}
-
-// keep drops from helpers each function that the node uses, directly or through another. An identifier that is not
-// resolved counts for every function of that name.
-func (p *pkg) keep(n ast.Node) {
-	ast.Inspect(n, func(n ast.Node) bool {
-		id, ok := n.(*ast.Ident)
-		if !ok || p.info.Defs[id] != nil {
-			return true
-		}
-		used := p.info.Uses[id]
-		if f, ok := used.(*types.Func); ok {
-			used = f.Origin()
-		}
-		for h, unused := range p.helpers {
-			if unused && (used == p.info.Defs[h.Name] || used == nil && id.Name == h.Name.Name) {
-				p.helpers[h] = false
-				p.keep(h)
-			}
-		}
-		return true
-	})
-}
-
-// stub returns the file with stubs in place of the bodies of the stage's functions, and without helpers.
-func (p *pkg) stub(name string) ([]byte, error) {
-	file, source := p.files[name], p.reference[name]
-	used := map[string]bool{}
-	p.eachGiven(file, func(n ast.Node) {
-		ast.Inspect(n, func(n ast.Node) bool {
-			if s, ok := n.(*ast.SelectorExpr); ok {
-				if id, ok := s.X.(*ast.Ident); ok {
-					used[id.Name] = true
+			if _, fields := structOf(d); fields != nil {
+				var names []*ast.Ident
+				embeds := false
+				for _, field := range fields.List {
+					names, embeds = append(names, field.Names...), embeds || field.Names == nil
+				}
+				if len(names) > 0 && !embeds && !slices.ContainsFunc(names, public) {
+					p.absent[fields] = names
 				}
 			}
-			return true
+		}
+	}
+	for name, file := range p.files {
+		if !isTest(name) {
+			p.keepUsed(file)
+		}
+	}
+	for f, name := range p.entries {
+		contract, slow := f.Doc.Text(), Words(p.stage.Slow[name])
+		p.keep(func(n ast.Node, id *ast.Ident) bool {
+			return slices.Contains(slow, id.Name) || mentions(contract, n, id.Name)
 		})
+	}
+	// The fields of an absent struct are not absent by themselves.
+	for n := range p.absent {
+		if d, ok := n.(ast.Decl); ok {
+			_, fields := structOf(d)
+			delete(p.absent, fields)
+		}
+	}
+}
+
+func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
+
+// mentions reports whether a contract names what n declares: [decide], Server.decide, or a camel-case name such as latchShared.
+func mentions(contract string, n ast.Node, name string) bool {
+	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, functionName(f)) {
+		return true
+	}
+	return strings.Contains(contract, "["+name+"]") || strings.ToLower(name) != name && slices.Contains(Words(contract), name)
+}
+
+// inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
+func (p *pkg) inspectGiven(root ast.Node, visit func(ast.Node)) {
+	var body ast.Node // of the entry point that is being visited
+	ast.Inspect(root, func(n ast.Node) bool {
+		if n == nil || n == body || p.absent[n] != nil {
+			return false
+		}
+		if f, ok := n.(*ast.FuncDecl); ok && p.entries[f] != "" {
+			body = f.Body
+		}
+		visit(n)
+		return true
 	})
-	for _, f := range p.stage.Functions {
-		for _, m := range qualifier.FindAllStringSubmatch(p.stage.Slow[f.Name], -1) {
-			used[m[1]] = used[m[1]] || f.File == name
+}
+
+// keep gives back each absent node that declares a matching name, and all that it uses.
+func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
+	for n, names := range p.absent {
+		if slices.ContainsFunc(names, func(id *ast.Ident) bool { return matches(n, id) }) {
+			delete(p.absent, n)
+			p.keepUsed(n)
 		}
 	}
-	var out bytes.Buffer
-	rest := 0 // start of the text that has not been copied yet
-	replace := func(from, to int, text string) {
-		out.Write(source[rest:from])
-		out.WriteString(text)
-		rest = to
+}
+
+// keepUsed gives back all that the given parts of a node use.
+func (p *pkg) keepUsed(root ast.Node) {
+	p.inspectGiven(root, func(n ast.Node) {
+		id, ok := n.(*ast.Ident)
+		if !ok {
+			return
+		}
+		p.keep(func(_ ast.Node, name *ast.Ident) bool { return p.refers(id, name) })
+		for f := range p.entries {
+			p.called[f] = p.called[f] || p.refers(id, f.Name)
+		}
+	})
+}
+
+// refers reports whether id may stand for the declared name. An identifier that is not resolved, and a method of an interface, stand
+// for everything of their name.
+func (p *pkg) refers(id, name *ast.Ident) bool {
+	if id == name || id.Name != name.Name {
+		return false
 	}
-	for _, d := range file.Decls {
-		switch d := d.(type) {
-		case *ast.GenDecl:
-			for _, s := range d.Specs {
-				if s, ok := s.(*ast.ImportSpec); ok && !used[importedName(s)] && importedName(s) != "_" {
-					from, to := p.lines(source, s.Pos(), s.End())
-					replace(from, to, "")
-				}
+	switch object := p.info.ObjectOf(id).(type) {
+	case nil:
+		return true
+	case *types.Func:
+		receiver := object.Signature().Recv()
+		return object.Pos() == name.Pos() || receiver != nil && types.IsInterface(receiver.Type())
+	default:
+		return object.Pos() == name.Pos()
+	}
+}
+
+// brokenTests returns the test files that don't compile in the starter: they use something absent, or such a file.
+func (p *pkg) brokenTests() (broken []string) {
+	var gone []*ast.Ident
+	for _, names := range p.absent {
+		gone = append(gone, names...)
+	}
+	for more := true; more; {
+		more = false
+		for name, file := range p.files {
+			if !isTest(name) || slices.Contains(broken, name) || !p.usesAny(file, gone) {
+				continue
 			}
-		case *ast.FuncDecl:
-			if function := p.functions[d]; function != "" {
-				replace(p.offset(d.Body.Lbrace), p.offset(d.Body.Rbrace), "{\n"+stubBody(p.stage, function)+"\n")
-			} else if p.helpers[d] {
-				from, to := p.lines(source, p.start(d), d.End())
-				replace(from, to, "")
+			broken, more = append(broken, name), true
+			for _, d := range file.Decls {
+				gone = append(gone, declared(d)...)
 			}
 		}
 	}
-	out.Write(source[rest:])
-	return format.Source(emptyImports.ReplaceAll(out.Bytes(), nil))
+	return broken
 }
 
-var emptyImports = regexp.MustCompile(`(?m)^import \(\s*\)`)
-
-// qualifier matches the package in a name such as fmt.Errorf.
-var qualifier = regexp.MustCompile(`(?:^|[^.\w])(\w+)\.[A-Z]`)
-
-// importedName returns the name of an imported package as its path suggests. A package with a different name needs a named import.
-func importedName(s *ast.ImportSpec) string {
-	if s.Name != nil {
-		return s.Name.Name
-	}
-	elements := strings.Split(strings.Trim(s.Path.Value, `"`), "/")
-	last := elements[len(elements)-1]
-	if len(elements) > 1 && majorVersion.MatchString(last) {
-		last = elements[len(elements)-2]
-	}
-	return last
-}
-
-var majorVersion = regexp.MustCompile(`^v[0-9]+$`)
-
-// solution returns the text of the stage's functions and helpers in a file, or of the one with the given name.
-func (p *pkg) solution(name, function string) []string {
-	var texts []string
-	for _, d := range p.files[name].Decls {
-		f, ok := d.(*ast.FuncDecl)
-		if !ok || p.functions[f] == "" && !p.helpers[f] || function != "" && functionName(f) != function {
-			continue
+func (p *pkg) usesAny(file *ast.File, names []*ast.Ident) bool {
+	for n := range ast.Preorder(file) {
+		if id, ok := n.(*ast.Ident); ok && slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
+			return true
 		}
-		text := p.reference[name][p.offset(p.start(f)):p.offset(f.End())]
-		texts = append(texts, fmt.Sprintf("// %s\n%s", name, text))
 	}
-	return texts
-}
-
-// start returns where a function begins, its doc comment included.
-func (p *pkg) start(f *ast.FuncDecl) token.Pos {
-	if f.Doc != nil {
-		return f.Doc.Pos()
-	}
-	return f.Pos()
-}
-
-func (p *pkg) offset(pos token.Pos) int { return p.fset.Position(pos).Offset }
-
-// lines returns the range of the whole lines that hold a piece of the source.
-func (p *pkg) lines(source []byte, from, to token.Pos) (int, int) {
-	start := bytes.LastIndexByte(source[:p.offset(from)], '\n') + 1
-	end := bytes.IndexByte(source[p.offset(to):], '\n')
-	if end < 0 {
-		return start, len(source)
-	}
-	return start, p.offset(to) + end + 1
+	return false
 }

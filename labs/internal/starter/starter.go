@@ -3,7 +3,7 @@ package starter
 import (
 	"bytes"
 	"fmt"
-	"path"
+	"go/ast"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,70 +12,88 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Stubs returns the files of the stages as a learner gets them, to be laid over the reference. An error is a mistake in
-// the course table or in the reference.
+// Stubs returns the files of the stages as a learner gets them, to be laid over the reference. Tests that use a helper are recorded as
+// deleted. An error is a mistake in the course table or in the reference.
 func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
 	stubs := overlay.Files{}
 	for _, s := range stages {
-		for _, dir := range dirs(s) {
-			p, err := load(reference, dir, s)
-			if err != nil {
-				return nil, fmt.Errorf("make the starter: stage %s: %w", s.ID, err)
-			}
-			for _, file := range s.Files() {
-				if path.Dir(file) != dir {
-					continue
-				}
+		packages, err := load(reference, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range packages {
+			for _, file := range p.own {
 				if stubs[file], err = p.stub(file); err != nil {
 					return nil, fmt.Errorf("make the starter: stage %s: %s: %w", s.ID, file, err)
 				}
+			}
+			for _, file := range p.brokenTests() {
+				stubs.Delete(file)
 			}
 		}
 	}
 	return stubs, nil
 }
 
-// Solution returns what the stubs of a stage leave out: its functions, and the helpers that only they call, each as
-// source text below a comment with the name of its file. If function is not empty, Solution returns that one alone.
-func Solution(reference overlay.Files, s course.Stage, function string) ([]string, error) {
-	var texts []string
-	for _, dir := range dirs(s) {
-		p, err := load(reference, dir, s)
-		if err != nil {
-			return nil, err
-		}
-		for _, file := range s.Files() {
-			if path.Dir(file) == dir {
-				texts = append(texts, p.solution(file, function)...)
+// Declaration is a function, a type, or a group of constants or variables in the files of a stage.
+type Declaration struct {
+	course.Function // of a group: its first name
+	Role            Role
+	IsFunction      bool
+	Doc             string // the doc comment of a function
+	Text            string // the source, with the doc comment
+}
+
+// Role says who writes a declaration.
+type Role int
+
+const (
+	Given    Role = iota // the starter has it
+	Entry                // the starter has a stub, which is exported or which other code uses
+	Uncalled             // the starter has a stub, because the table lists it; only the stage's own code uses it
+	Helper               // the starter leaves it out
+)
+
+// Declarations returns the declarations in the files of a stage, in the order of the source.
+func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error) {
+	packages, err := load(reference, s)
+	if err != nil {
+		return nil, err
+	}
+	var list []Declaration
+	for _, p := range packages {
+		for _, file := range p.own {
+			for _, d := range p.files[file].Decls {
+				if len(declared(d)) == 0 {
+					continue
+				}
+				next := Declaration{Function: course.Function{File: file, Name: keys(d)[0]}, Text: p.text(file, start(d), d.End())}
+				f, isFunction := d.(*ast.FuncDecl)
+				if isFunction {
+					next.IsFunction, next.Doc = true, f.Doc.Text()
+				}
+				switch {
+				case p.absent[d] != nil:
+					next.Role = Helper
+				case p.entries[f] != "" && (p.called[f] || f.Name.IsExported()):
+					next.Role = Entry
+				case p.entries[f] != "":
+					next.Role = Uncalled
+				}
+				list = append(list, next)
 			}
 		}
 	}
-	if len(texts) == 0 {
-		var names []string
-		for _, f := range s.Functions {
-			names = append(names, f.Name)
-		}
-		return nil, fmt.Errorf("stage %s has no function %q: it has %s", s.ID, function, strings.Join(names, ", "))
-	}
-	return texts, nil
+	return list, nil
 }
 
-// Contracts returns the doc comments of a stage's functions by their names.
-func Contracts(reference overlay.Files, s course.Stage) (map[string]string, error) {
-	contracts := map[string]string{}
-	for _, dir := range dirs(s) {
-		p, err := load(reference, dir, s)
-		if err != nil {
-			return nil, err
-		}
-		for f, name := range p.functions {
-			contracts[name] = f.Doc.Text()
-		}
-	}
-	return contracts, nil
+// Solution returns the declarations that the reference has in place of a learner's: the entry points and their helpers.
+func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
+	all, err := Declarations(reference, s)
+	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
 }
 
-// Unimplemented returns those functions of a stage that are still stubs in the tree. The stubs of an optimization work, and a
+// Unimplemented returns those entry points of a stage that are still stubs in the tree. The stubs of an optimization work, and a
 // learner may keep some of them. So an optimization counts as implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool {
@@ -120,15 +138,9 @@ func stubBody(s course.Stage, function string) string {
 		return strings.TrimSpace(fmt.Sprintf("// %s: %s is correct and slow. Other stages are tested with the fast version.\n%s",
 			s.ID, function, strings.TrimSpace(s.Slow[function])))
 	}
-	return "panic(" + strconv.Quote(course.PanicText(s.ID, function)) + ")"
+	return panicBody(s, function)
 }
 
-// dirs returns the directories of the stage's files, sorted.
-func dirs(s course.Stage) []string {
-	var dirs []string
-	for _, file := range s.Files() {
-		dirs = append(dirs, path.Dir(file))
-	}
-	slices.Sort(dirs)
-	return slices.Compact(dirs)
+func panicBody(s course.Stage, function string) string {
+	return "panic(" + strconv.Quote(course.PanicText(s.ID, function)) + ")"
 }

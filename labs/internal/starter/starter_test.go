@@ -1,6 +1,10 @@
 package starter
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,7 +18,8 @@ import (
 )
 
 // Each testdata/*.txtar is a tree. Lines "stage ID FILE FUNCTION..." of its comment are the course table, and files below
-// want/ are the expected stubs; or the comment has a line "error TEXT".
+// want/ are the expected stubs, and files below gone/ are in the tree and not in the starter; or
+// the comment has a line "error TEXT".
 func TestStubs(t *testing.T) {
 	cases, err := filepath.Glob("testdata/*.txtar")
 	require.NoError(t, err)
@@ -26,6 +31,9 @@ func TestStubs(t *testing.T) {
 			for _, f := range archive.Files {
 				if path, ok := strings.CutPrefix(f.Name, "want/"); ok {
 					want[path] = f.Data
+				} else if path, ok := strings.CutPrefix(f.Name, "gone/"); ok {
+					tree[path] = f.Data
+					want.Delete(path)
 				} else {
 					tree[f.Name] = f.Data
 				}
@@ -75,17 +83,141 @@ var (
 	}
 )
 
-func TestSolutionReturnsFunctionsAndHelpers(t *testing.T) {
-	all, err := Solution(reference, stage1, "")
+func TestDeclarationsHaveTheirRoles(t *testing.T) {
+	tree := overlay.Files{"a/one.go": []byte(`package a
+// One is exported.
+func One() { inner(); help() }
+// called is called by given code.
+func called() {}
+// inner is only called by One.
+func inner() {}
+func help() {}
+func Given() { called() }
+`)}
+	stages, _ := table("stage 1a a/one.go One called inner")
+	declarations, err := Declarations(tree, stages[0])
 	require.NoError(t, err)
-	assert.Equal(t, []string{
-		"// a/one.go\n// One is 1.\nfunc One() int { return help() }", "// a/one.go\nfunc help() int { return 1 }",
-	}, all)
-	one, err := Solution(reference, stage1, "One")
+	roles := map[string]Role{}
+	for _, d := range declarations {
+		roles[d.Name] = d.Role
+	}
+	assert.Equal(t, map[string]Role{"One": Entry, "called": Entry, "inner": Uncalled, "help": Helper, "Given": Given}, roles)
+}
+
+var outlined = overlay.Files{"a/one.go": []byte(`package a
+
+import "io"
+
+// State is given.
+type State struct {
+	marks []mark // by position
+}
+
+// One is 1.
+func One(s *State) int { return s.count(nil) + len(s.marks) + tiny() }
+
+// count counts.
+func (s *State) count(r io.Reader) int { return first(mark{}) }
+
+// mark is a position.
+type mark struct{ at int }
+
+// first is the first.
+func first(m mark) int { return m.at }
+
+func tiny() int { return 0 }
+`)}
+
+// outlineOf returns the outline of a starter that the learner has changed. The result must compile.
+func outlineOf(t *testing.T, edit func(string) string) (Outlined, overlay.Files) {
+	t.Helper()
+	mine, err := Stubs(outlined, stage1)
 	require.NoError(t, err)
-	assert.Equal(t, all[:1], one)
-	_, err = Solution(reference, stage1, "Two")
-	assert.ErrorContains(t, err, "it has One")
+	mine["a/one.go"] = []byte(edit(string(mine["a/one.go"])))
+	outline, err := Outline(mine, outlined, stage1)
+	require.NoError(t, err)
+	mine = outline.Changes.Over(mine)
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, "one.go", mine["a/one.go"], 0)
+	require.NoError(t, err)
+	_, err = (&types.Config{Importer: onlyIO{}}).Check("a", fset, []*ast.File{file}, nil)
+	require.NoError(t, err, "%s", mine["a/one.go"])
+	return outline, mine
+}
+
+// onlyIO imports a package io that has a Reader.
+type onlyIO struct{}
+
+func (onlyIO) Import(string) (*types.Package, error) {
+	io := types.NewPackage("io", "io")
+	io.Scope().Insert(types.NewTypeName(token.NoPos, io, "Reader", types.Typ[types.Int]))
+	io.MarkComplete()
+	return io, nil
+}
+
+func TestOutlineAddsHelpersAndKeepsTheLearnersCode(t *testing.T) {
+	_, mine := outlineOf(t, func(text string) string {
+		return strings.Replace(text, `panic("1a: One is not implemented")`, "return 1 // mine", 1)
+	})
+	assert.Equal(t, `package a
+
+import "io"
+
+// State is given.
+type State struct {
+	marks []mark // by position
+}
+
+// One is 1.
+func One(s *State) int {
+	return 1 // mine
+}
+
+// count counts.
+func (s *State) count(r io.Reader) int {
+	panic("1a: State.count is not implemented")
+}
+
+// mark is a position.
+type mark struct{ at int }
+
+// first is the first.
+func first(m mark) int {
+	panic("1a: first is not implemented")
+}
+`, string(mine["a/one.go"]))
+	assert.Empty(t, Unimplemented(mine, stage1), "a stub of the outline is optional")
+
+	again, err := Outline(mine, outlined, stage1)
+	require.NoError(t, err)
+	assert.Empty(t, again.Changes)
+}
+
+func TestOutlineSkipsNamesThatAreTaken(t *testing.T) {
+	for mine, want := range map[string][]string{
+		"func first() {}":                          {"first"},
+		"type mark int":                            {"mark"},
+		"func mark() {}":                           {"mark", "first"},
+		"func (State) marks() {}":                  nil,
+		"func (State) count() {}\nfunc count() {}": {"State.count"},
+	} {
+		outline, _ := outlineOf(t, func(text string) string { return text + mine })
+		var skipped []string
+		for _, f := range outline.Skipped {
+			skipped = append(skipped, f.Name)
+		}
+		assert.Equal(t, want, skipped, mine)
+	}
+}
+
+func TestOutlineKeepsTheLearnersFields(t *testing.T) {
+	_, mine := outlineOf(t, func(text string) string { return strings.Replace(text, yourFields, "count int", 1) })
+	assert.NotContains(t, string(mine["a/one.go"]), "marks")
+}
+
+func TestOutlineNeedsCodeThatParses(t *testing.T) {
+	_, err := Outline(overlay.Files{"a/one.go": []byte("package a\nfunc {")}, outlined, stage1)
+	assert.ErrorContains(t, err, "a/one.go:2")
 }
 
 func TestCompleteTakesLaterAndUnimplementedStages(t *testing.T) {

@@ -35,7 +35,7 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	}
 	files := overlay.Files{}
 	for name, content := range stubs.Over(reference) {
-		if isHandedOut(name) {
+		if content != nil && IsHandedOut(name) {
 			files[name] = content
 		}
 	}

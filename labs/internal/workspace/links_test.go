@@ -16,7 +16,7 @@ import (
 func TestPagesLinkOnlyToWhatAWorkspaceHas(t *testing.T) {
 	files, err := tracked("../../..")
 	require.NoError(t, err)
-	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !isHandedOut(name) && name != "README.md" })
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !IsHandedOut(name) && name != "README.md" })
 	require.True(t, files.Has("doc/README.md"))
 	names, link := files.Paths(), regexp.MustCompile(`\]\(([^)#:\s]+)[#)]`)
 	for page, text := range files {

@@ -12,7 +12,7 @@ export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play unit debug test status read book watch study soak replay hint solution catchup update labs FORCE
+.PHONY: help play unit debug test status read book watch study soak replay hint outline solution catchup update labs FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
@@ -54,6 +54,9 @@ debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine
 		command -v dlv >/dev/null || { echo "install Delve: go install github.com/go-delve/delve/cmd/dlv@latest" >&2; exit 1; }; \
 		overlay=$$($(LABS) overlay --current) && \
 		dlv test $(PKG) --build-flags="-trimpath=false -overlay=$$overlay" -- -test.run '$(RUN)'
+
+outline: labs ## add the reference's helpers as stubs: make outline STAGE=2aa
+	@$(call need,outline STAGE=2aa) $(LABS) outline $(STAGE)
 
 solution: labs ## take the reference's code: make solution STAGE={{.First.ID}}
 	@$(call need,solution STAGE={{.First.ID}}) $(LABS) solution $(STAGE)

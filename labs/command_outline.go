@@ -1,0 +1,114 @@
+// labs outline: the reference's helpers as stubs.
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/starter"
+)
+
+func init() { register(outlineCommand()) }
+
+func outlineCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "outline STAGE",
+		Short: "Add the reference's helpers to your files, as stubs",
+		Long: `Add the helpers with which the reference divides the work of a stage: its functions as stubs with their comments, and the types
+and constants that they use. Your code stays as it is, and so does a name that you have used already. No test needs a helper: delete
+those that you don't want.
+
+In the reference the command changes nothing. It prints what the learner of each STAGE writes and gets, or without one the sizes of all
+stages.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			here, stages, err := treeAndStages(args)
+			if err != nil {
+				return err
+			}
+			reference, err := here.Reference()
+			if err != nil {
+				return err
+			}
+			if !here.Learner {
+				return printSizes(cmd.OutOrStdout(), reference, stages, len(args) > 0)
+			}
+			if len(stages) != 1 {
+				return fmt.Errorf("name one stage, as in labs outline %s", stages[0].ID)
+			}
+			return addOutline(cmd.OutOrStdout(), here.Root, reference, stages[0])
+		},
+	}
+}
+
+func addOutline(out io.Writer, root string, reference overlay.Files, s course.Stage) error {
+	tree, err := overlay.Read(root)
+	if err != nil {
+		return err
+	}
+	outline, err := starter.Outline(tree, reference, s)
+	if err != nil {
+		return err
+	}
+	if err := outline.Changes.WriteTo(root); err != nil {
+		return fmt.Errorf("write the outline: %w", err)
+	}
+	for _, f := range outline.Added {
+		fmt.Fprintln(out, "added", f)
+	}
+	for _, f := range outline.Skipped {
+		fmt.Fprintf(out, "left out %s: your code has a name that it needs\n", f.Name)
+	}
+	if len(outline.Added) == 0 {
+		fmt.Fprintf(out, "Nothing to add: you have the outline of stage %s.\n", s.ID)
+	}
+	return nil
+}
+
+// printSizes prints for each stage the number of its stubs and helper functions, the lines of the reference's solution without comments
+// and blank lines, and the words of the stubs' contracts.
+func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, withNames bool) error {
+	const row = "%-5s %5v %7v %5v %5v\n"
+	fmt.Fprintf(out, row, "stage", "stubs", "helpers", "lines", "words")
+	var all [4]int
+	for _, s := range stages {
+		declarations, err := starter.Declarations(reference, s)
+		if err != nil {
+			return err
+		}
+		names := map[starter.Role][]string{}
+		helpers, lines, words := 0, 0, 0
+		for _, d := range declarations {
+			names[d.Role] = append(names[d.Role], d.Name)
+			switch {
+			case d.Role == starter.Given:
+				continue
+			case d.Role != starter.Helper:
+				words += len(strings.Fields(d.Doc))
+			case d.IsFunction:
+				helpers++
+			}
+			lines += len(slices.DeleteFunc(strings.Split(d.Text, "\n"), func(line string) bool {
+				line = strings.TrimSpace(line)
+				return line == "" || strings.HasPrefix(line, "//")
+			}))
+		}
+		fmt.Fprintf(out, row, s.ID, len(s.Functions), helpers, lines, words)
+		all = [4]int{all[0] + len(s.Functions), all[1] + helpers, all[2] + lines, all[3] + words}
+		for role, title := range []string{
+			starter.Given: "given", starter.Entry: "entry points", starter.Uncalled: "stubs that only the stage calls", starter.Helper: "helpers",
+		} {
+			if list := names[starter.Role(role)]; withNames && list != nil {
+				fmt.Fprintf(out, "  %s: %s\n", title, strings.Join(list, " "))
+			}
+		}
+	}
+	fmt.Fprintf(out, row, "all", all[0], all[1], all[2], all[3])
+	return nil
+}

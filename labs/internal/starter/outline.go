@@ -1,0 +1,196 @@
+// The outline: the reference's helpers, added to a learner's files.
+
+package starter
+
+import (
+	"bytes"
+	"fmt"
+	"go/ast"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/ast/astutil"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Outlined is the result of Outline.
+type Outlined struct {
+	Changes overlay.Files
+	Added   []course.Function // in the order of the source
+	Skipped []course.Function // the tree has the name already, or has no type of a name that the helper needs
+}
+
+// Outline adds the helpers of a stage to a learner's tree: functions that have a doc comment as stubs, and types, constants and
+// variables as they are. It fills a struct that is still empty with the reference's fields. It changes nothing that the learner has
+// written, so a second call adds nothing. It is an error if a file of the stage's packages can't be parsed.
+func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
+	result := Outlined{Changes: overlay.Files{}}
+	packages, err := load(reference, s)
+	if err != nil {
+		return result, err
+	}
+	for _, p := range packages {
+		taken, err := takenNames(tree, path.Dir(p.own[0]))
+		if err != nil {
+			return result, fmt.Errorf("%w: correct this first", err)
+		}
+		for _, file := range p.own {
+			if err := p.outline(file, string(tree[file]), taken, &result); err != nil {
+				return result, fmt.Errorf("add the outline to %s: %w", file, err)
+			}
+		}
+	}
+	return result, nil
+}
+
+// keys returns the names of a declaration as the course table would have them.
+func keys(d ast.Decl) (names []string) {
+	if f, ok := d.(*ast.FuncDecl); ok {
+		return []string{functionName(f)}
+	}
+	for _, id := range declared(d) {
+		names = append(names, id.Name)
+	}
+	return names
+}
+
+// takenNames returns the names that a package can't declare again: those of its declarations, methods, fields and imports. The value
+// says whether the name is a type's.
+func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
+	taken := map[string]bool{}
+	for name, content := range tree.Dir(dir) {
+		if path.Ext(name) != ".go" {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path.Join(dir, name), content, parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+		if strings.HasSuffix(file.Name.Name, "_test") {
+			continue
+		}
+		for _, s := range file.Imports {
+			taken[importedName(s)] = false
+		}
+		for _, d := range file.Decls {
+			g, _ := d.(*ast.GenDecl)
+			for _, key := range keys(d) {
+				taken[key] = g != nil && g.Tok == token.TYPE
+			}
+			if owner, fields := structOf(d); fields != nil {
+				for _, field := range fields.List {
+					for _, id := range field.Names {
+						taken[owner+"."+id.Name] = false
+					}
+				}
+			}
+		}
+	}
+	return taken, nil
+}
+
+// fits reports whether a node compiles beside the taken names: its own are free, and each absent type that it needs is a type there,
+// or fits in its turn. A type of the learner's is as good as the reference's, since a stub doesn't look inside.
+func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
+	if slices.ContainsFunc(own, func(key string) bool { _, ok := taken[key]; return ok }) {
+		return false
+	}
+	fits := true
+	inspectOutline(n, func(id *ast.Ident) {
+		for other, names := range p.absent {
+			d, ok := other.(ast.Decl)
+			if !ok || other == n || slices.Contains(visiting, other) ||
+				!slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
+				continue
+			}
+			fits = fits && (taken[id.Name] || isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n)))
+		}
+	})
+	return fits
+}
+
+// isOutlined reports whether the outline has a helper. A stub without a comment would not say what to write.
+func isOutlined(d ast.Decl) bool {
+	f, ok := d.(*ast.FuncDecl)
+	return !ok || f.Doc != nil
+}
+
+// inspectOutline visits the identifiers of a node, except for the body of a function.
+func inspectOutline(root ast.Node, visit func(*ast.Ident)) {
+	f, _ := root.(*ast.FuncDecl)
+	ast.Inspect(root, func(n ast.Node) bool {
+		if id, ok := n.(*ast.Ident); ok {
+			visit(id)
+		}
+		return f == nil || n != ast.Node(f.Body)
+	})
+}
+
+// outline adds the helpers of one file to the learner's text of it.
+func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined) error {
+	var added []ast.Node
+	for _, d := range p.files[name].Decls {
+		owner, fields := structOf(d)
+		f, isFunction := d.(*ast.FuncDecl)
+		if empty := owner + " struct {\n\t" + yourFields + "\n}"; p.absent[fields] != nil && strings.Contains(text, empty) {
+			var own []string
+			for _, id := range p.absent[fields] {
+				own = append(own, owner+"."+id.Name)
+			}
+			if p.fits(fields, own, taken, nil) {
+				text = strings.Replace(text, empty, owner+" struct "+p.text(name, fields.Pos(), fields.End()), 1)
+				added, result.Added = append(added, fields), append(result.Added, course.Function{File: name, Name: "the fields of " + owner})
+			}
+		}
+		if p.absent[d] == nil || !isOutlined(d) {
+			continue
+		}
+		helper := course.Function{File: name, Name: keys(d)[0]}
+		switch {
+		case !p.fits(d, keys(d), taken, nil):
+			result.Skipped = append(result.Skipped, helper)
+			continue
+		case isFunction:
+			text += fmt.Sprintf("\n%s{\n%s\n}\n", p.text(name, start(d), f.Body.Lbrace), panicBody(p.stage, helper.Name))
+		default:
+			text += "\n" + p.text(name, start(d), d.End()) + "\n"
+		}
+		added, result.Added = append(added, d), append(result.Added, helper)
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, name, text, parser.ParseComments)
+	if err != nil {
+		return err
+	}
+	for _, n := range added {
+		inspectOutline(n, func(id *ast.Ident) {
+			if _, imported := p.info.Uses[id].(*types.PkgName); !imported && p.info.ObjectOf(id) != nil {
+				return
+			}
+			for _, s := range p.files[name].Imports {
+				if importedName(s) != id.Name {
+					continue
+				}
+				alias := ""
+				if s.Name != nil {
+					alias = s.Name.Name
+				}
+				astutil.AddNamedImport(fset, file, alias, strings.Trim(s.Path.Value, `"`))
+			}
+		})
+	}
+	var out bytes.Buffer
+	err = format.Node(&out, fset, file)
+	result.Changes[name] = out.Bytes()
+	return err
+}

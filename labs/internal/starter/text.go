@@ -1,0 +1,114 @@
+// The text of a starter's files.
+
+package starter
+
+import (
+	"bytes"
+	"go/ast"
+	"go/format"
+	"go/token"
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+// Words returns the identifiers and the other words of a text.
+func Words(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' })
+}
+
+// yourFields replaces the fields of a struct that only the stage's code uses.
+const yourFields = "// The fields are yours to choose."
+
+// stub returns the file with stubs in place of the bodies of the entry points, and without what is absent.
+func (p *pkg) stub(name string) ([]byte, error) {
+	file, source := p.files[name], p.reference[name]
+	used := map[string]bool{}
+	p.inspectGiven(file, func(n ast.Node) {
+		if s, ok := n.(*ast.SelectorExpr); ok {
+			if id, ok := s.X.(*ast.Ident); ok {
+				used[id.Name] = true
+			}
+		}
+	})
+	for _, f := range p.stage.Functions {
+		for _, m := range qualifier.FindAllStringSubmatch(p.stage.Slow[f.Name], -1) {
+			used[m[1]] = used[m[1]] || f.File == name
+		}
+	}
+	var out bytes.Buffer
+	rest := 0 // start of the text that has not been copied yet
+	replace := func(from, to int, text string) {
+		out.Write(source[rest:from])
+		out.WriteString(text)
+		rest = to
+	}
+	for _, s := range file.Imports {
+		if !used[importedName(s)] && importedName(s) != "_" {
+			from, to := p.lines(source, s.Pos(), s.End())
+			replace(from, to, "")
+		}
+	}
+	for _, d := range file.Decls {
+		f, _ := d.(*ast.FuncDecl)
+		switch _, fields := structOf(d); {
+		case p.entries[f] != "":
+			replace(p.offset(f.Body.Lbrace), p.offset(f.Body.Rbrace), "{\n"+stubBody(p.stage, p.entries[f])+"\n")
+		case p.absent[d] != nil:
+			from, to := p.lines(source, start(d), d.End())
+			replace(from, to, "")
+		case p.absent[fields] != nil:
+			replace(p.offset(fields.Opening), p.offset(fields.Closing), "{\n"+yourFields+"\n")
+		}
+	}
+	out.Write(source[rest:])
+	return format.Source(emptyImports.ReplaceAll(out.Bytes(), nil))
+}
+
+var emptyImports = regexp.MustCompile(`(?m)^import \(\s*\)`)
+
+// qualifier matches the package in a name such as fmt.Errorf.
+var qualifier = regexp.MustCompile(`(?:^|[^.\w])(\w+)\.[A-Z]`)
+
+// importedName returns the name of an imported package as its path suggests. A package with a different name needs a named import.
+func importedName(s *ast.ImportSpec) string {
+	if s.Name != nil {
+		return s.Name.Name
+	}
+	elements := strings.Split(strings.Trim(s.Path.Value, `"`), "/")
+	last := elements[len(elements)-1]
+	if len(elements) > 1 && majorVersion.MatchString(last) {
+		last = elements[len(elements)-2]
+	}
+	return last
+}
+
+var majorVersion = regexp.MustCompile(`^v[0-9]+$`)
+
+// text returns a piece of a file of the reference.
+func (p *pkg) text(file string, from, to token.Pos) string {
+	return string(p.reference[file][p.offset(from):p.offset(to)])
+}
+
+// start returns where a declaration begins, its doc comment included.
+func start(d ast.Decl) token.Pos {
+	if f, ok := d.(*ast.FuncDecl); ok && f.Doc != nil {
+		return f.Doc.Pos()
+	}
+	if g, ok := d.(*ast.GenDecl); ok && g.Doc != nil {
+		return g.Doc.Pos()
+	}
+	return d.Pos()
+}
+
+func (p *pkg) offset(pos token.Pos) int { return p.fset.Position(pos).Offset }
+
+// lines returns the range of the whole lines that hold a piece of the source.
+func (p *pkg) lines(source []byte, from, to token.Pos) (int, int) {
+	start := bytes.LastIndexByte(source[:p.offset(from)], '\n') + 1
+	end := bytes.IndexByte(source[p.offset(to):], '\n')
+	if end < 0 {
+		return start, len(source)
+	}
+	return start, p.offset(to) + end + 1
+}
