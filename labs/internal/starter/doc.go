@@ -15,8 +15,8 @@
 //
 //  1. A stub keeps the signature and the doc comment, which is the contract of the exercise.
 //  2. An unexported function, type, constant or variable is a helper if it is in a file of the stage, only the stage's entry points and
-//     helpers use it, and no contract names it. So a contract gives the learner a function by naming it. A struct of which only they use
-//     the fields is handed out empty.
+//     helpers use it, and no contract names it. So a contract gives the learner a function by naming it. A type takes its methods with it.
+//     A struct of which only they use the fields is handed out empty.
 //  3. The package's own tests don't keep a helper in the starter. A test file that needs one is left out.
 //  4. The stubs of a stage do not depend on other stages. Since a file belongs to one stage, the files of any stages can
 //     come from the starter, from the reference or from a learner, and compile together.

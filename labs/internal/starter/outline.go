@@ -106,6 +106,9 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 	inspectOutline(n, func(id *ast.Ident) {
 		for other, names := range p.absent {
 			d, ok := other.(ast.Decl)
+			if f, _ := d.(*ast.FuncDecl); f != nil && f.Name.IsExported() {
+				continue // it is listed under the name of its type
+			}
 			if !ok || other == n || slices.Contains(visiting, other) ||
 				!slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
 				continue

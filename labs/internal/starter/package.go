@@ -173,6 +173,7 @@ func (p *pkg) findAbsent() {
 			}
 		}
 	}
+	p.bindMethods()
 	for name, file := range p.files {
 		if !isTest(name) {
 			p.keepUsed(file)
@@ -189,6 +190,27 @@ func (p *pkg) findAbsent() {
 		if d, ok := n.(ast.Decl); ok {
 			_, fields := structOf(d)
 			delete(p.absent, fields)
+		}
+	}
+}
+
+// bindMethods makes the exported methods of an absent type absent under the name of that type, so that they stay or go with it.
+func (p *pkg) bindMethods() {
+	absentTypes := map[string]*ast.Ident{}
+	for n, names := range p.absent {
+		if d, ok := n.(*ast.GenDecl); ok && d.Tok == token.TYPE {
+			for _, id := range names {
+				absentTypes[id.Name] = id
+			}
+		}
+	}
+	for _, name := range p.own {
+		for _, d := range p.files[name].Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && f.Name.IsExported() && p.entries[f] == "" {
+				if receiver, _, _ := strings.Cut(functionName(f), "."); absentTypes[receiver] != nil {
+					p.absent[f] = []*ast.Ident{absentTypes[receiver]}
+				}
+			}
 		}
 	}
 }
