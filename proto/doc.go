@@ -12,7 +12,7 @@
 //	         metapb:  stores, regions, peers, epochs
 //
 // The exception is storepb, by which stores send each other raft messages and snapshots: that protocol is internal and
-// our own.
+// our own. Package coprocessor carries the plans of TiDB, which are in tipb.
 //
 // Where to begin reading: metapb.proto (a page), then the head of kvrpcpb.proto and its raw commands, then
 // errorpb.proto, then pdpb.proto; and storepb.proto, once you know raft. The generated Go package is in a directory of the same
@@ -30,8 +30,8 @@
 //
 // # Invariants
 //
-//  1. Every message, field, enum value and method outside storepb exists in TiKV, with the same name, number and
-//     type. The module in kv/tests/interop compares them one by one with the original's descriptors.
+//  1. Every message, field, enum value and method outside storepb and tipb exists in TiKV, with the same name, number
+//     and type. The module in kv/tests/interop compares them one by one with the original's descriptors.
 //  2. Every number that the original uses and we leave out is reserved, with its name in a comment, so it never gets
 //     another meaning.
 //  3. Everything is explained in its .proto file; a test checks this.
@@ -42,7 +42,7 @@
 //
 // # What is left out
 //
-// The coprocessor and everything that SQL engines push down; bulk import, backup and change feeds; flashback; tenants
+// Bulk import, backup and change feeds; flashback; tenants
 // (keyspaces, resource groups); execution details in responses; encryption at rest. TiKV's protocol between stores is left out,
 // too: our stores talk only to each other.
 package proto

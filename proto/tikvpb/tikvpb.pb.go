@@ -17,6 +17,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
+	coprocessor "tinykv/proto/coprocessor"
 	kvrpcpb "tinykv/proto/kvrpcpb"
 	unsafe "unsafe"
 )
@@ -284,6 +285,7 @@ type BatchCommandsRequest_Request struct {
 	//	*BatchCommandsRequest_Request_RawScan
 	//	*BatchCommandsRequest_Request_RawDeleteRange
 	//	*BatchCommandsRequest_Request_RawBatchScan
+	//	*BatchCommandsRequest_Request_Coprocessor
 	//	*BatchCommandsRequest_Request_PessimisticLock
 	//	*BatchCommandsRequest_Request_PessimisticRollback
 	//	*BatchCommandsRequest_Request_CheckTxnStatus
@@ -513,6 +515,15 @@ func (x *BatchCommandsRequest_Request) GetRawBatchScan() *kvrpcpb.RawBatchScanRe
 	return nil
 }
 
+func (x *BatchCommandsRequest_Request) GetCoprocessor() *coprocessor.Request {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_Coprocessor); ok {
+			return x.Coprocessor
+		}
+	}
+	return nil
+}
+
 func (x *BatchCommandsRequest_Request) GetPessimisticLock() *kvrpcpb.PessimisticLockRequest {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_PessimisticLock); ok {
@@ -680,6 +691,11 @@ type BatchCommandsRequest_Request_RawBatchScan struct {
 	RawBatchScan *kvrpcpb.RawBatchScanRequest `protobuf:"bytes,21,opt,name=RawBatchScan,proto3,oneof"`
 }
 
+type BatchCommandsRequest_Request_Coprocessor struct {
+	// As Coprocessor.
+	Coprocessor *coprocessor.Request `protobuf:"bytes,22,opt,name=Coprocessor,proto3,oneof"`
+}
+
 type BatchCommandsRequest_Request_PessimisticLock struct {
 	// As KvPessimisticLock. May take long to answer, and must not block the other requests.
 	PessimisticLock *kvrpcpb.PessimisticLockRequest `protobuf:"bytes,23,opt,name=PessimisticLock,proto3,oneof"`
@@ -755,6 +771,8 @@ func (*BatchCommandsRequest_Request_RawDeleteRange) isBatchCommandsRequest_Reque
 
 func (*BatchCommandsRequest_Request_RawBatchScan) isBatchCommandsRequest_Request_Cmd() {}
 
+func (*BatchCommandsRequest_Request_Coprocessor) isBatchCommandsRequest_Request_Cmd() {}
+
 func (*BatchCommandsRequest_Request_PessimisticLock) isBatchCommandsRequest_Request_Cmd() {}
 
 func (*BatchCommandsRequest_Request_PessimisticRollback) isBatchCommandsRequest_Request_Cmd() {}
@@ -795,6 +813,7 @@ type BatchCommandsResponse_Response struct {
 	//	*BatchCommandsResponse_Response_RawScan
 	//	*BatchCommandsResponse_Response_RawDeleteRange
 	//	*BatchCommandsResponse_Response_RawBatchScan
+	//	*BatchCommandsResponse_Response_Coprocessor
 	//	*BatchCommandsResponse_Response_PessimisticLock
 	//	*BatchCommandsResponse_Response_PessimisticRollback
 	//	*BatchCommandsResponse_Response_CheckTxnStatus
@@ -1024,6 +1043,15 @@ func (x *BatchCommandsResponse_Response) GetRawBatchScan() *kvrpcpb.RawBatchScan
 	return nil
 }
 
+func (x *BatchCommandsResponse_Response) GetCoprocessor() *coprocessor.Response {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_Coprocessor); ok {
+			return x.Coprocessor
+		}
+	}
+	return nil
+}
+
 func (x *BatchCommandsResponse_Response) GetPessimisticLock() *kvrpcpb.PessimisticLockResponse {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_PessimisticLock); ok {
@@ -1191,6 +1219,11 @@ type BatchCommandsResponse_Response_RawBatchScan struct {
 	RawBatchScan *kvrpcpb.RawBatchScanResponse `protobuf:"bytes,21,opt,name=RawBatchScan,proto3,oneof"`
 }
 
+type BatchCommandsResponse_Response_Coprocessor struct {
+	// Answers Coprocessor.
+	Coprocessor *coprocessor.Response `protobuf:"bytes,22,opt,name=Coprocessor,proto3,oneof"`
+}
+
 type BatchCommandsResponse_Response_PessimisticLock struct {
 	// Answers PessimisticLock.
 	PessimisticLock *kvrpcpb.PessimisticLockResponse `protobuf:"bytes,23,opt,name=PessimisticLock,proto3,oneof"`
@@ -1266,6 +1299,8 @@ func (*BatchCommandsResponse_Response_RawDeleteRange) isBatchCommandsResponse_Re
 
 func (*BatchCommandsResponse_Response_RawBatchScan) isBatchCommandsResponse_Response_Cmd() {}
 
+func (*BatchCommandsResponse_Response_Coprocessor) isBatchCommandsResponse_Response_Cmd() {}
+
 func (*BatchCommandsResponse_Response_PessimisticLock) isBatchCommandsResponse_Response_Cmd() {}
 
 func (*BatchCommandsResponse_Response_PessimisticRollback) isBatchCommandsResponse_Response_Cmd() {}
@@ -1284,11 +1319,11 @@ var File_tikvpb_proto protoreflect.FileDescriptor
 
 const file_tikvpb_proto_rawDesc = "" +
 	"\n" +
-	"\ftikvpb.proto\x12\x06tikvpb\x1a\rkvrpcpb.proto\"\xdf\x0e\n" +
+	"\ftikvpb.proto\x12\x06tikvpb\x1a\x11coprocessor.proto\x1a\rkvrpcpb.proto\"\x93\x0f\n" +
 	"\x14BatchCommandsRequest\x12@\n" +
 	"\brequests\x18\x01 \x03(\v2$.tikvpb.BatchCommandsRequest.RequestR\brequests\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
-	"requestIds\x1a\xe3\r\n" +
+	"requestIds\x1a\x97\x0e\n" +
 	"\aRequest\x12'\n" +
 	"\x03Get\x18\x01 \x01(\v2\x13.kvrpcpb.GetRequestH\x00R\x03Get\x12*\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x14.kvrpcpb.ScanRequestH\x00R\x04Scan\x126\n" +
@@ -1310,7 +1345,8 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\x0eRawBatchDelete\x18\x12 \x01(\v2\x1e.kvrpcpb.RawBatchDeleteRequestH\x00R\x0eRawBatchDelete\x123\n" +
 	"\aRawScan\x18\x13 \x01(\v2\x17.kvrpcpb.RawScanRequestH\x00R\aRawScan\x12H\n" +
 	"\x0eRawDeleteRange\x18\x14 \x01(\v2\x1e.kvrpcpb.RawDeleteRangeRequestH\x00R\x0eRawDeleteRange\x12B\n" +
-	"\fRawBatchScan\x18\x15 \x01(\v2\x1c.kvrpcpb.RawBatchScanRequestH\x00R\fRawBatchScan\x12K\n" +
+	"\fRawBatchScan\x18\x15 \x01(\v2\x1c.kvrpcpb.RawBatchScanRequestH\x00R\fRawBatchScan\x128\n" +
+	"\vCoprocessor\x18\x16 \x01(\v2\x14.coprocessor.RequestH\x00R\vCoprocessor\x12K\n" +
 	"\x0fPessimisticLock\x18\x17 \x01(\v2\x1f.kvrpcpb.PessimisticLockRequestH\x00R\x0fPessimisticLock\x12W\n" +
 	"\x13PessimisticRollback\x18\x18 \x01(\v2#.kvrpcpb.PessimisticRollbackRequestH\x00R\x13PessimisticRollback\x12H\n" +
 	"\x0eCheckTxnStatus\x18\x19 \x01(\v2\x1e.kvrpcpb.CheckTxnStatusRequestH\x00R\x0eCheckTxnStatus\x12B\n" +
@@ -1318,13 +1354,13 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\x13CheckSecondaryLocks\x18! \x01(\v2#.kvrpcpb.CheckSecondaryLocksRequestH\x00R\x13CheckSecondaryLocks\x12Q\n" +
 	"\x11GetHealthFeedback\x18' \x01(\v2!.kvrpcpb.GetHealthFeedbackRequestH\x00R\x11GetHealthFeedback\x12:\n" +
 	"\x05Empty\x18\xff\x01 \x01(\v2!.tikvpb.BatchCommandsEmptyRequestH\x00R\x05EmptyB\x05\n" +
-	"\x03cmdJ\x04\b\x05\x10\x06J\x04\b\x16\x10\x17J\x04\b\"\x10#J\x04\b#\x10$J\x04\b$\x10%J\x04\b%\x10&J\x04\b&\x10'J\x04\b(\x10)J\x04\b\x1b\x10!\"\xf4\x0f\n" +
+	"\x03cmdJ\x04\b\x05\x10\x06J\x04\b\"\x10#J\x04\b#\x10$J\x04\b$\x10%J\x04\b%\x10&J\x04\b&\x10'J\x04\b(\x10)J\x04\b\x1b\x10!\"\xa9\x10\n" +
 	"\x15BatchCommandsResponse\x12D\n" +
 	"\tresponses\x18\x01 \x03(\v2&.tikvpb.BatchCommandsResponse.ResponseR\tresponses\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
 	"requestIds\x120\n" +
 	"\x14transport_layer_load\x18\x03 \x01(\x04R\x12transportLayerLoad\x12@\n" +
-	"\x0fhealth_feedback\x18\x04 \x01(\v2\x17.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\xff\r\n" +
+	"\x0fhealth_feedback\x18\x04 \x01(\v2\x17.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\xb4\x0e\n" +
 	"\bResponse\x12(\n" +
 	"\x03Get\x18\x01 \x01(\v2\x14.kvrpcpb.GetResponseH\x00R\x03Get\x12+\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x15.kvrpcpb.ScanResponseH\x00R\x04Scan\x127\n" +
@@ -1346,7 +1382,8 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\x0eRawBatchDelete\x18\x12 \x01(\v2\x1f.kvrpcpb.RawBatchDeleteResponseH\x00R\x0eRawBatchDelete\x124\n" +
 	"\aRawScan\x18\x13 \x01(\v2\x18.kvrpcpb.RawScanResponseH\x00R\aRawScan\x12I\n" +
 	"\x0eRawDeleteRange\x18\x14 \x01(\v2\x1f.kvrpcpb.RawDeleteRangeResponseH\x00R\x0eRawDeleteRange\x12C\n" +
-	"\fRawBatchScan\x18\x15 \x01(\v2\x1d.kvrpcpb.RawBatchScanResponseH\x00R\fRawBatchScan\x12L\n" +
+	"\fRawBatchScan\x18\x15 \x01(\v2\x1d.kvrpcpb.RawBatchScanResponseH\x00R\fRawBatchScan\x129\n" +
+	"\vCoprocessor\x18\x16 \x01(\v2\x15.coprocessor.ResponseH\x00R\vCoprocessor\x12L\n" +
 	"\x0fPessimisticLock\x18\x17 \x01(\v2 .kvrpcpb.PessimisticLockResponseH\x00R\x0fPessimisticLock\x12X\n" +
 	"\x13PessimisticRollback\x18\x18 \x01(\v2$.kvrpcpb.PessimisticRollbackResponseH\x00R\x13PessimisticRollback\x12I\n" +
 	"\x0eCheckTxnStatus\x18\x19 \x01(\v2\x1f.kvrpcpb.CheckTxnStatusResponseH\x00R\x0eCheckTxnStatus\x12C\n" +
@@ -1354,13 +1391,13 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\x13CheckSecondaryLocks\x18! \x01(\v2$.kvrpcpb.CheckSecondaryLocksResponseH\x00R\x13CheckSecondaryLocks\x12R\n" +
 	"\x11GetHealthFeedback\x18' \x01(\v2\".kvrpcpb.GetHealthFeedbackResponseH\x00R\x11GetHealthFeedback\x12;\n" +
 	"\x05Empty\x18\xff\x01 \x01(\v2\".tikvpb.BatchCommandsEmptyResponseH\x00R\x05EmptyB\x05\n" +
-	"\x03cmdJ\x04\b\x05\x10\x06J\x04\b\x16\x10\x17J\x04\b\"\x10#J\x04\b#\x10$J\x04\b$\x10%J\x04\b%\x10&J\x04\b&\x10'J\x04\b(\x10)J\x04\b\x1b\x10!\"S\n" +
+	"\x03cmdJ\x04\b\x05\x10\x06J\x04\b\"\x10#J\x04\b#\x10$J\x04\b$\x10%J\x04\b%\x10&J\x04\b&\x10'J\x04\b(\x10)J\x04\b\x1b\x10!\"S\n" +
 	"\x19BatchCommandsEmptyRequest\x12\x17\n" +
 	"\atest_id\x18\x01 \x01(\x04R\x06testId\x12\x1d\n" +
 	"\n" +
 	"delay_time\x18\x02 \x01(\x04R\tdelayTime\"5\n" +
 	"\x1aBatchCommandsEmptyResponse\x12\x17\n" +
-	"\atest_id\x18\x01 \x01(\x04R\x06testId2\xbc\x14\n" +
+	"\atest_id\x18\x01 \x01(\x04R\x06testId2\xf8\x14\n" +
 	"\x04Tikv\x129\n" +
 	"\x06RawGet\x12\x16.kvrpcpb.RawGetRequest\x1a\x17.kvrpcpb.RawGetResponse\x12H\n" +
 	"\vRawBatchGet\x12\x1b.kvrpcpb.RawBatchGetRequest\x1a\x1c.kvrpcpb.RawBatchGetResponse\x129\n" +
@@ -1392,7 +1429,8 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\tKvCleanup\x12\x17.kvrpcpb.CleanupRequest\x1a\x18.kvrpcpb.CleanupResponse\x12P\n" +
 	"\x0fKvBatchRollback\x12\x1d.kvrpcpb.BatchRollbackRequest\x1a\x1e.kvrpcpb.BatchRollbackResponse\x12/\n" +
 	"\x04KvGC\x12\x12.kvrpcpb.GCRequest\x1a\x13.kvrpcpb.GCResponse\x12J\n" +
-	"\rKvDeleteRange\x12\x1b.kvrpcpb.DeleteRangeRequest\x1a\x1c.kvrpcpb.DeleteRangeResponse\x12H\n" +
+	"\rKvDeleteRange\x12\x1b.kvrpcpb.DeleteRangeRequest\x1a\x1c.kvrpcpb.DeleteRangeResponse\x12:\n" +
+	"\vCoprocessor\x12\x14.coprocessor.Request\x1a\x15.coprocessor.Response\x12H\n" +
 	"\vSplitRegion\x12\x1b.kvrpcpb.SplitRegionRequest\x1a\x1c.kvrpcpb.SplitRegionResponse\x12K\n" +
 	"\x0eGetStoreSafeTS\x12\x1b.kvrpcpb.StoreSafeTSRequest\x1a\x1c.kvrpcpb.StoreSafeTSResponse\x12]\n" +
 	"\x12UnsafeDestroyRange\x12\".kvrpcpb.UnsafeDestroyRangeRequest\x1a#.kvrpcpb.UnsafeDestroyRangeResponse\x12K\n" +
@@ -1442,54 +1480,56 @@ var file_tikvpb_proto_goTypes = []any{
 	(*kvrpcpb.RawScanRequest)(nil),              // 24: kvrpcpb.RawScanRequest
 	(*kvrpcpb.RawDeleteRangeRequest)(nil),       // 25: kvrpcpb.RawDeleteRangeRequest
 	(*kvrpcpb.RawBatchScanRequest)(nil),         // 26: kvrpcpb.RawBatchScanRequest
-	(*kvrpcpb.PessimisticLockRequest)(nil),      // 27: kvrpcpb.PessimisticLockRequest
-	(*kvrpcpb.PessimisticRollbackRequest)(nil),  // 28: kvrpcpb.PessimisticRollbackRequest
-	(*kvrpcpb.CheckTxnStatusRequest)(nil),       // 29: kvrpcpb.CheckTxnStatusRequest
-	(*kvrpcpb.TxnHeartBeatRequest)(nil),         // 30: kvrpcpb.TxnHeartBeatRequest
-	(*kvrpcpb.CheckSecondaryLocksRequest)(nil),  // 31: kvrpcpb.CheckSecondaryLocksRequest
-	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 32: kvrpcpb.GetHealthFeedbackRequest
-	(*kvrpcpb.GetResponse)(nil),                 // 33: kvrpcpb.GetResponse
-	(*kvrpcpb.ScanResponse)(nil),                // 34: kvrpcpb.ScanResponse
-	(*kvrpcpb.PrewriteResponse)(nil),            // 35: kvrpcpb.PrewriteResponse
-	(*kvrpcpb.CommitResponse)(nil),              // 36: kvrpcpb.CommitResponse
-	(*kvrpcpb.CleanupResponse)(nil),             // 37: kvrpcpb.CleanupResponse
-	(*kvrpcpb.BatchGetResponse)(nil),            // 38: kvrpcpb.BatchGetResponse
-	(*kvrpcpb.BatchRollbackResponse)(nil),       // 39: kvrpcpb.BatchRollbackResponse
-	(*kvrpcpb.ScanLockResponse)(nil),            // 40: kvrpcpb.ScanLockResponse
-	(*kvrpcpb.ResolveLockResponse)(nil),         // 41: kvrpcpb.ResolveLockResponse
-	(*kvrpcpb.GCResponse)(nil),                  // 42: kvrpcpb.GCResponse
-	(*kvrpcpb.DeleteRangeResponse)(nil),         // 43: kvrpcpb.DeleteRangeResponse
-	(*kvrpcpb.RawGetResponse)(nil),              // 44: kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),         // 45: kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),              // 46: kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),         // 47: kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),           // 48: kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 49: kvrpcpb.RawBatchDeleteResponse
-	(*kvrpcpb.RawScanResponse)(nil),             // 50: kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 51: kvrpcpb.RawDeleteRangeResponse
-	(*kvrpcpb.RawBatchScanResponse)(nil),        // 52: kvrpcpb.RawBatchScanResponse
-	(*kvrpcpb.PessimisticLockResponse)(nil),     // 53: kvrpcpb.PessimisticLockResponse
-	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 54: kvrpcpb.PessimisticRollbackResponse
-	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 55: kvrpcpb.CheckTxnStatusResponse
-	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 56: kvrpcpb.TxnHeartBeatResponse
-	(*kvrpcpb.CheckSecondaryLocksResponse)(nil), // 57: kvrpcpb.CheckSecondaryLocksResponse
-	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 58: kvrpcpb.GetHealthFeedbackResponse
-	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 59: kvrpcpb.RawGetKeyTTLRequest
-	(*kvrpcpb.RawCASRequest)(nil),               // 60: kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawChecksumRequest)(nil),          // 61: kvrpcpb.RawChecksumRequest
-	(*kvrpcpb.SplitRegionRequest)(nil),          // 62: kvrpcpb.SplitRegionRequest
-	(*kvrpcpb.StoreSafeTSRequest)(nil),          // 63: kvrpcpb.StoreSafeTSRequest
-	(*kvrpcpb.UnsafeDestroyRangeRequest)(nil),   // 64: kvrpcpb.UnsafeDestroyRangeRequest
-	(*kvrpcpb.MvccGetByKeyRequest)(nil),         // 65: kvrpcpb.MvccGetByKeyRequest
-	(*kvrpcpb.MvccGetByStartTsRequest)(nil),     // 66: kvrpcpb.MvccGetByStartTsRequest
-	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 67: kvrpcpb.RawGetKeyTTLResponse
-	(*kvrpcpb.RawCASResponse)(nil),              // 68: kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawChecksumResponse)(nil),         // 69: kvrpcpb.RawChecksumResponse
-	(*kvrpcpb.SplitRegionResponse)(nil),         // 70: kvrpcpb.SplitRegionResponse
-	(*kvrpcpb.StoreSafeTSResponse)(nil),         // 71: kvrpcpb.StoreSafeTSResponse
-	(*kvrpcpb.UnsafeDestroyRangeResponse)(nil),  // 72: kvrpcpb.UnsafeDestroyRangeResponse
-	(*kvrpcpb.MvccGetByKeyResponse)(nil),        // 73: kvrpcpb.MvccGetByKeyResponse
-	(*kvrpcpb.MvccGetByStartTsResponse)(nil),    // 74: kvrpcpb.MvccGetByStartTsResponse
+	(*coprocessor.Request)(nil),                 // 27: coprocessor.Request
+	(*kvrpcpb.PessimisticLockRequest)(nil),      // 28: kvrpcpb.PessimisticLockRequest
+	(*kvrpcpb.PessimisticRollbackRequest)(nil),  // 29: kvrpcpb.PessimisticRollbackRequest
+	(*kvrpcpb.CheckTxnStatusRequest)(nil),       // 30: kvrpcpb.CheckTxnStatusRequest
+	(*kvrpcpb.TxnHeartBeatRequest)(nil),         // 31: kvrpcpb.TxnHeartBeatRequest
+	(*kvrpcpb.CheckSecondaryLocksRequest)(nil),  // 32: kvrpcpb.CheckSecondaryLocksRequest
+	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 33: kvrpcpb.GetHealthFeedbackRequest
+	(*kvrpcpb.GetResponse)(nil),                 // 34: kvrpcpb.GetResponse
+	(*kvrpcpb.ScanResponse)(nil),                // 35: kvrpcpb.ScanResponse
+	(*kvrpcpb.PrewriteResponse)(nil),            // 36: kvrpcpb.PrewriteResponse
+	(*kvrpcpb.CommitResponse)(nil),              // 37: kvrpcpb.CommitResponse
+	(*kvrpcpb.CleanupResponse)(nil),             // 38: kvrpcpb.CleanupResponse
+	(*kvrpcpb.BatchGetResponse)(nil),            // 39: kvrpcpb.BatchGetResponse
+	(*kvrpcpb.BatchRollbackResponse)(nil),       // 40: kvrpcpb.BatchRollbackResponse
+	(*kvrpcpb.ScanLockResponse)(nil),            // 41: kvrpcpb.ScanLockResponse
+	(*kvrpcpb.ResolveLockResponse)(nil),         // 42: kvrpcpb.ResolveLockResponse
+	(*kvrpcpb.GCResponse)(nil),                  // 43: kvrpcpb.GCResponse
+	(*kvrpcpb.DeleteRangeResponse)(nil),         // 44: kvrpcpb.DeleteRangeResponse
+	(*kvrpcpb.RawGetResponse)(nil),              // 45: kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),         // 46: kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),              // 47: kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),         // 48: kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),           // 49: kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 50: kvrpcpb.RawBatchDeleteResponse
+	(*kvrpcpb.RawScanResponse)(nil),             // 51: kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 52: kvrpcpb.RawDeleteRangeResponse
+	(*kvrpcpb.RawBatchScanResponse)(nil),        // 53: kvrpcpb.RawBatchScanResponse
+	(*coprocessor.Response)(nil),                // 54: coprocessor.Response
+	(*kvrpcpb.PessimisticLockResponse)(nil),     // 55: kvrpcpb.PessimisticLockResponse
+	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 56: kvrpcpb.PessimisticRollbackResponse
+	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 57: kvrpcpb.CheckTxnStatusResponse
+	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 58: kvrpcpb.TxnHeartBeatResponse
+	(*kvrpcpb.CheckSecondaryLocksResponse)(nil), // 59: kvrpcpb.CheckSecondaryLocksResponse
+	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 60: kvrpcpb.GetHealthFeedbackResponse
+	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 61: kvrpcpb.RawGetKeyTTLRequest
+	(*kvrpcpb.RawCASRequest)(nil),               // 62: kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawChecksumRequest)(nil),          // 63: kvrpcpb.RawChecksumRequest
+	(*kvrpcpb.SplitRegionRequest)(nil),          // 64: kvrpcpb.SplitRegionRequest
+	(*kvrpcpb.StoreSafeTSRequest)(nil),          // 65: kvrpcpb.StoreSafeTSRequest
+	(*kvrpcpb.UnsafeDestroyRangeRequest)(nil),   // 66: kvrpcpb.UnsafeDestroyRangeRequest
+	(*kvrpcpb.MvccGetByKeyRequest)(nil),         // 67: kvrpcpb.MvccGetByKeyRequest
+	(*kvrpcpb.MvccGetByStartTsRequest)(nil),     // 68: kvrpcpb.MvccGetByStartTsRequest
+	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 69: kvrpcpb.RawGetKeyTTLResponse
+	(*kvrpcpb.RawCASResponse)(nil),              // 70: kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawChecksumResponse)(nil),         // 71: kvrpcpb.RawChecksumResponse
+	(*kvrpcpb.SplitRegionResponse)(nil),         // 72: kvrpcpb.SplitRegionResponse
+	(*kvrpcpb.StoreSafeTSResponse)(nil),         // 73: kvrpcpb.StoreSafeTSResponse
+	(*kvrpcpb.UnsafeDestroyRangeResponse)(nil),  // 74: kvrpcpb.UnsafeDestroyRangeResponse
+	(*kvrpcpb.MvccGetByKeyResponse)(nil),        // 75: kvrpcpb.MvccGetByKeyResponse
+	(*kvrpcpb.MvccGetByStartTsResponse)(nil),    // 76: kvrpcpb.MvccGetByStartTsResponse
 }
 var file_tikvpb_proto_depIdxs = []int32{
 	4,  // 0: tikvpb.BatchCommandsRequest.requests:type_name -> tikvpb.BatchCommandsRequest.Request
@@ -1515,115 +1555,119 @@ var file_tikvpb_proto_depIdxs = []int32{
 	24, // 20: tikvpb.BatchCommandsRequest.Request.RawScan:type_name -> kvrpcpb.RawScanRequest
 	25, // 21: tikvpb.BatchCommandsRequest.Request.RawDeleteRange:type_name -> kvrpcpb.RawDeleteRangeRequest
 	26, // 22: tikvpb.BatchCommandsRequest.Request.RawBatchScan:type_name -> kvrpcpb.RawBatchScanRequest
-	27, // 23: tikvpb.BatchCommandsRequest.Request.PessimisticLock:type_name -> kvrpcpb.PessimisticLockRequest
-	28, // 24: tikvpb.BatchCommandsRequest.Request.PessimisticRollback:type_name -> kvrpcpb.PessimisticRollbackRequest
-	29, // 25: tikvpb.BatchCommandsRequest.Request.CheckTxnStatus:type_name -> kvrpcpb.CheckTxnStatusRequest
-	30, // 26: tikvpb.BatchCommandsRequest.Request.TxnHeartBeat:type_name -> kvrpcpb.TxnHeartBeatRequest
-	31, // 27: tikvpb.BatchCommandsRequest.Request.CheckSecondaryLocks:type_name -> kvrpcpb.CheckSecondaryLocksRequest
-	32, // 28: tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> kvrpcpb.GetHealthFeedbackRequest
-	2,  // 29: tikvpb.BatchCommandsRequest.Request.Empty:type_name -> tikvpb.BatchCommandsEmptyRequest
-	33, // 30: tikvpb.BatchCommandsResponse.Response.Get:type_name -> kvrpcpb.GetResponse
-	34, // 31: tikvpb.BatchCommandsResponse.Response.Scan:type_name -> kvrpcpb.ScanResponse
-	35, // 32: tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> kvrpcpb.PrewriteResponse
-	36, // 33: tikvpb.BatchCommandsResponse.Response.Commit:type_name -> kvrpcpb.CommitResponse
-	37, // 34: tikvpb.BatchCommandsResponse.Response.Cleanup:type_name -> kvrpcpb.CleanupResponse
-	38, // 35: tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> kvrpcpb.BatchGetResponse
-	39, // 36: tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> kvrpcpb.BatchRollbackResponse
-	40, // 37: tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> kvrpcpb.ScanLockResponse
-	41, // 38: tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> kvrpcpb.ResolveLockResponse
-	42, // 39: tikvpb.BatchCommandsResponse.Response.GC:type_name -> kvrpcpb.GCResponse
-	43, // 40: tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> kvrpcpb.DeleteRangeResponse
-	44, // 41: tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> kvrpcpb.RawGetResponse
-	45, // 42: tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> kvrpcpb.RawBatchGetResponse
-	46, // 43: tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> kvrpcpb.RawPutResponse
-	47, // 44: tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> kvrpcpb.RawBatchPutResponse
-	48, // 45: tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> kvrpcpb.RawDeleteResponse
-	49, // 46: tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> kvrpcpb.RawBatchDeleteResponse
-	50, // 47: tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> kvrpcpb.RawScanResponse
-	51, // 48: tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> kvrpcpb.RawDeleteRangeResponse
-	52, // 49: tikvpb.BatchCommandsResponse.Response.RawBatchScan:type_name -> kvrpcpb.RawBatchScanResponse
-	53, // 50: tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> kvrpcpb.PessimisticLockResponse
-	54, // 51: tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> kvrpcpb.PessimisticRollbackResponse
-	55, // 52: tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> kvrpcpb.CheckTxnStatusResponse
-	56, // 53: tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> kvrpcpb.TxnHeartBeatResponse
-	57, // 54: tikvpb.BatchCommandsResponse.Response.CheckSecondaryLocks:type_name -> kvrpcpb.CheckSecondaryLocksResponse
-	58, // 55: tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> kvrpcpb.GetHealthFeedbackResponse
-	3,  // 56: tikvpb.BatchCommandsResponse.Response.Empty:type_name -> tikvpb.BatchCommandsEmptyResponse
-	18, // 57: tikvpb.Tikv.RawGet:input_type -> kvrpcpb.RawGetRequest
-	19, // 58: tikvpb.Tikv.RawBatchGet:input_type -> kvrpcpb.RawBatchGetRequest
-	20, // 59: tikvpb.Tikv.RawPut:input_type -> kvrpcpb.RawPutRequest
-	21, // 60: tikvpb.Tikv.RawBatchPut:input_type -> kvrpcpb.RawBatchPutRequest
-	22, // 61: tikvpb.Tikv.RawDelete:input_type -> kvrpcpb.RawDeleteRequest
-	23, // 62: tikvpb.Tikv.RawBatchDelete:input_type -> kvrpcpb.RawBatchDeleteRequest
-	24, // 63: tikvpb.Tikv.RawScan:input_type -> kvrpcpb.RawScanRequest
-	25, // 64: tikvpb.Tikv.RawDeleteRange:input_type -> kvrpcpb.RawDeleteRangeRequest
-	26, // 65: tikvpb.Tikv.RawBatchScan:input_type -> kvrpcpb.RawBatchScanRequest
-	59, // 66: tikvpb.Tikv.RawGetKeyTTL:input_type -> kvrpcpb.RawGetKeyTTLRequest
-	60, // 67: tikvpb.Tikv.RawCompareAndSwap:input_type -> kvrpcpb.RawCASRequest
-	61, // 68: tikvpb.Tikv.RawChecksum:input_type -> kvrpcpb.RawChecksumRequest
-	7,  // 69: tikvpb.Tikv.KvGet:input_type -> kvrpcpb.GetRequest
-	8,  // 70: tikvpb.Tikv.KvScan:input_type -> kvrpcpb.ScanRequest
-	12, // 71: tikvpb.Tikv.KvBatchGet:input_type -> kvrpcpb.BatchGetRequest
-	9,  // 72: tikvpb.Tikv.KvPrewrite:input_type -> kvrpcpb.PrewriteRequest
-	10, // 73: tikvpb.Tikv.KvCommit:input_type -> kvrpcpb.CommitRequest
-	27, // 74: tikvpb.Tikv.KvPessimisticLock:input_type -> kvrpcpb.PessimisticLockRequest
-	28, // 75: tikvpb.Tikv.KVPessimisticRollback:input_type -> kvrpcpb.PessimisticRollbackRequest
-	30, // 76: tikvpb.Tikv.KvTxnHeartBeat:input_type -> kvrpcpb.TxnHeartBeatRequest
-	29, // 77: tikvpb.Tikv.KvCheckTxnStatus:input_type -> kvrpcpb.CheckTxnStatusRequest
-	31, // 78: tikvpb.Tikv.KvCheckSecondaryLocks:input_type -> kvrpcpb.CheckSecondaryLocksRequest
-	15, // 79: tikvpb.Tikv.KvResolveLock:input_type -> kvrpcpb.ResolveLockRequest
-	14, // 80: tikvpb.Tikv.KvScanLock:input_type -> kvrpcpb.ScanLockRequest
-	11, // 81: tikvpb.Tikv.KvCleanup:input_type -> kvrpcpb.CleanupRequest
-	13, // 82: tikvpb.Tikv.KvBatchRollback:input_type -> kvrpcpb.BatchRollbackRequest
-	16, // 83: tikvpb.Tikv.KvGC:input_type -> kvrpcpb.GCRequest
-	17, // 84: tikvpb.Tikv.KvDeleteRange:input_type -> kvrpcpb.DeleteRangeRequest
-	62, // 85: tikvpb.Tikv.SplitRegion:input_type -> kvrpcpb.SplitRegionRequest
-	63, // 86: tikvpb.Tikv.GetStoreSafeTS:input_type -> kvrpcpb.StoreSafeTSRequest
-	64, // 87: tikvpb.Tikv.UnsafeDestroyRange:input_type -> kvrpcpb.UnsafeDestroyRangeRequest
-	65, // 88: tikvpb.Tikv.MvccGetByKey:input_type -> kvrpcpb.MvccGetByKeyRequest
-	66, // 89: tikvpb.Tikv.MvccGetByStartTs:input_type -> kvrpcpb.MvccGetByStartTsRequest
-	32, // 90: tikvpb.Tikv.GetHealthFeedback:input_type -> kvrpcpb.GetHealthFeedbackRequest
-	0,  // 91: tikvpb.Tikv.BatchCommands:input_type -> tikvpb.BatchCommandsRequest
-	44, // 92: tikvpb.Tikv.RawGet:output_type -> kvrpcpb.RawGetResponse
-	45, // 93: tikvpb.Tikv.RawBatchGet:output_type -> kvrpcpb.RawBatchGetResponse
-	46, // 94: tikvpb.Tikv.RawPut:output_type -> kvrpcpb.RawPutResponse
-	47, // 95: tikvpb.Tikv.RawBatchPut:output_type -> kvrpcpb.RawBatchPutResponse
-	48, // 96: tikvpb.Tikv.RawDelete:output_type -> kvrpcpb.RawDeleteResponse
-	49, // 97: tikvpb.Tikv.RawBatchDelete:output_type -> kvrpcpb.RawBatchDeleteResponse
-	50, // 98: tikvpb.Tikv.RawScan:output_type -> kvrpcpb.RawScanResponse
-	51, // 99: tikvpb.Tikv.RawDeleteRange:output_type -> kvrpcpb.RawDeleteRangeResponse
-	52, // 100: tikvpb.Tikv.RawBatchScan:output_type -> kvrpcpb.RawBatchScanResponse
-	67, // 101: tikvpb.Tikv.RawGetKeyTTL:output_type -> kvrpcpb.RawGetKeyTTLResponse
-	68, // 102: tikvpb.Tikv.RawCompareAndSwap:output_type -> kvrpcpb.RawCASResponse
-	69, // 103: tikvpb.Tikv.RawChecksum:output_type -> kvrpcpb.RawChecksumResponse
-	33, // 104: tikvpb.Tikv.KvGet:output_type -> kvrpcpb.GetResponse
-	34, // 105: tikvpb.Tikv.KvScan:output_type -> kvrpcpb.ScanResponse
-	38, // 106: tikvpb.Tikv.KvBatchGet:output_type -> kvrpcpb.BatchGetResponse
-	35, // 107: tikvpb.Tikv.KvPrewrite:output_type -> kvrpcpb.PrewriteResponse
-	36, // 108: tikvpb.Tikv.KvCommit:output_type -> kvrpcpb.CommitResponse
-	53, // 109: tikvpb.Tikv.KvPessimisticLock:output_type -> kvrpcpb.PessimisticLockResponse
-	54, // 110: tikvpb.Tikv.KVPessimisticRollback:output_type -> kvrpcpb.PessimisticRollbackResponse
-	56, // 111: tikvpb.Tikv.KvTxnHeartBeat:output_type -> kvrpcpb.TxnHeartBeatResponse
-	55, // 112: tikvpb.Tikv.KvCheckTxnStatus:output_type -> kvrpcpb.CheckTxnStatusResponse
-	57, // 113: tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> kvrpcpb.CheckSecondaryLocksResponse
-	41, // 114: tikvpb.Tikv.KvResolveLock:output_type -> kvrpcpb.ResolveLockResponse
-	40, // 115: tikvpb.Tikv.KvScanLock:output_type -> kvrpcpb.ScanLockResponse
-	37, // 116: tikvpb.Tikv.KvCleanup:output_type -> kvrpcpb.CleanupResponse
-	39, // 117: tikvpb.Tikv.KvBatchRollback:output_type -> kvrpcpb.BatchRollbackResponse
-	42, // 118: tikvpb.Tikv.KvGC:output_type -> kvrpcpb.GCResponse
-	43, // 119: tikvpb.Tikv.KvDeleteRange:output_type -> kvrpcpb.DeleteRangeResponse
-	70, // 120: tikvpb.Tikv.SplitRegion:output_type -> kvrpcpb.SplitRegionResponse
-	71, // 121: tikvpb.Tikv.GetStoreSafeTS:output_type -> kvrpcpb.StoreSafeTSResponse
-	72, // 122: tikvpb.Tikv.UnsafeDestroyRange:output_type -> kvrpcpb.UnsafeDestroyRangeResponse
-	73, // 123: tikvpb.Tikv.MvccGetByKey:output_type -> kvrpcpb.MvccGetByKeyResponse
-	74, // 124: tikvpb.Tikv.MvccGetByStartTs:output_type -> kvrpcpb.MvccGetByStartTsResponse
-	58, // 125: tikvpb.Tikv.GetHealthFeedback:output_type -> kvrpcpb.GetHealthFeedbackResponse
-	1,  // 126: tikvpb.Tikv.BatchCommands:output_type -> tikvpb.BatchCommandsResponse
-	92, // [92:127] is the sub-list for method output_type
-	57, // [57:92] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	27, // 23: tikvpb.BatchCommandsRequest.Request.Coprocessor:type_name -> coprocessor.Request
+	28, // 24: tikvpb.BatchCommandsRequest.Request.PessimisticLock:type_name -> kvrpcpb.PessimisticLockRequest
+	29, // 25: tikvpb.BatchCommandsRequest.Request.PessimisticRollback:type_name -> kvrpcpb.PessimisticRollbackRequest
+	30, // 26: tikvpb.BatchCommandsRequest.Request.CheckTxnStatus:type_name -> kvrpcpb.CheckTxnStatusRequest
+	31, // 27: tikvpb.BatchCommandsRequest.Request.TxnHeartBeat:type_name -> kvrpcpb.TxnHeartBeatRequest
+	32, // 28: tikvpb.BatchCommandsRequest.Request.CheckSecondaryLocks:type_name -> kvrpcpb.CheckSecondaryLocksRequest
+	33, // 29: tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> kvrpcpb.GetHealthFeedbackRequest
+	2,  // 30: tikvpb.BatchCommandsRequest.Request.Empty:type_name -> tikvpb.BatchCommandsEmptyRequest
+	34, // 31: tikvpb.BatchCommandsResponse.Response.Get:type_name -> kvrpcpb.GetResponse
+	35, // 32: tikvpb.BatchCommandsResponse.Response.Scan:type_name -> kvrpcpb.ScanResponse
+	36, // 33: tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> kvrpcpb.PrewriteResponse
+	37, // 34: tikvpb.BatchCommandsResponse.Response.Commit:type_name -> kvrpcpb.CommitResponse
+	38, // 35: tikvpb.BatchCommandsResponse.Response.Cleanup:type_name -> kvrpcpb.CleanupResponse
+	39, // 36: tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> kvrpcpb.BatchGetResponse
+	40, // 37: tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> kvrpcpb.BatchRollbackResponse
+	41, // 38: tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> kvrpcpb.ScanLockResponse
+	42, // 39: tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> kvrpcpb.ResolveLockResponse
+	43, // 40: tikvpb.BatchCommandsResponse.Response.GC:type_name -> kvrpcpb.GCResponse
+	44, // 41: tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> kvrpcpb.DeleteRangeResponse
+	45, // 42: tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> kvrpcpb.RawGetResponse
+	46, // 43: tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> kvrpcpb.RawBatchGetResponse
+	47, // 44: tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> kvrpcpb.RawPutResponse
+	48, // 45: tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> kvrpcpb.RawBatchPutResponse
+	49, // 46: tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> kvrpcpb.RawDeleteResponse
+	50, // 47: tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> kvrpcpb.RawBatchDeleteResponse
+	51, // 48: tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> kvrpcpb.RawScanResponse
+	52, // 49: tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> kvrpcpb.RawDeleteRangeResponse
+	53, // 50: tikvpb.BatchCommandsResponse.Response.RawBatchScan:type_name -> kvrpcpb.RawBatchScanResponse
+	54, // 51: tikvpb.BatchCommandsResponse.Response.Coprocessor:type_name -> coprocessor.Response
+	55, // 52: tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> kvrpcpb.PessimisticLockResponse
+	56, // 53: tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> kvrpcpb.PessimisticRollbackResponse
+	57, // 54: tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> kvrpcpb.CheckTxnStatusResponse
+	58, // 55: tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> kvrpcpb.TxnHeartBeatResponse
+	59, // 56: tikvpb.BatchCommandsResponse.Response.CheckSecondaryLocks:type_name -> kvrpcpb.CheckSecondaryLocksResponse
+	60, // 57: tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> kvrpcpb.GetHealthFeedbackResponse
+	3,  // 58: tikvpb.BatchCommandsResponse.Response.Empty:type_name -> tikvpb.BatchCommandsEmptyResponse
+	18, // 59: tikvpb.Tikv.RawGet:input_type -> kvrpcpb.RawGetRequest
+	19, // 60: tikvpb.Tikv.RawBatchGet:input_type -> kvrpcpb.RawBatchGetRequest
+	20, // 61: tikvpb.Tikv.RawPut:input_type -> kvrpcpb.RawPutRequest
+	21, // 62: tikvpb.Tikv.RawBatchPut:input_type -> kvrpcpb.RawBatchPutRequest
+	22, // 63: tikvpb.Tikv.RawDelete:input_type -> kvrpcpb.RawDeleteRequest
+	23, // 64: tikvpb.Tikv.RawBatchDelete:input_type -> kvrpcpb.RawBatchDeleteRequest
+	24, // 65: tikvpb.Tikv.RawScan:input_type -> kvrpcpb.RawScanRequest
+	25, // 66: tikvpb.Tikv.RawDeleteRange:input_type -> kvrpcpb.RawDeleteRangeRequest
+	26, // 67: tikvpb.Tikv.RawBatchScan:input_type -> kvrpcpb.RawBatchScanRequest
+	61, // 68: tikvpb.Tikv.RawGetKeyTTL:input_type -> kvrpcpb.RawGetKeyTTLRequest
+	62, // 69: tikvpb.Tikv.RawCompareAndSwap:input_type -> kvrpcpb.RawCASRequest
+	63, // 70: tikvpb.Tikv.RawChecksum:input_type -> kvrpcpb.RawChecksumRequest
+	7,  // 71: tikvpb.Tikv.KvGet:input_type -> kvrpcpb.GetRequest
+	8,  // 72: tikvpb.Tikv.KvScan:input_type -> kvrpcpb.ScanRequest
+	12, // 73: tikvpb.Tikv.KvBatchGet:input_type -> kvrpcpb.BatchGetRequest
+	9,  // 74: tikvpb.Tikv.KvPrewrite:input_type -> kvrpcpb.PrewriteRequest
+	10, // 75: tikvpb.Tikv.KvCommit:input_type -> kvrpcpb.CommitRequest
+	28, // 76: tikvpb.Tikv.KvPessimisticLock:input_type -> kvrpcpb.PessimisticLockRequest
+	29, // 77: tikvpb.Tikv.KVPessimisticRollback:input_type -> kvrpcpb.PessimisticRollbackRequest
+	31, // 78: tikvpb.Tikv.KvTxnHeartBeat:input_type -> kvrpcpb.TxnHeartBeatRequest
+	30, // 79: tikvpb.Tikv.KvCheckTxnStatus:input_type -> kvrpcpb.CheckTxnStatusRequest
+	32, // 80: tikvpb.Tikv.KvCheckSecondaryLocks:input_type -> kvrpcpb.CheckSecondaryLocksRequest
+	15, // 81: tikvpb.Tikv.KvResolveLock:input_type -> kvrpcpb.ResolveLockRequest
+	14, // 82: tikvpb.Tikv.KvScanLock:input_type -> kvrpcpb.ScanLockRequest
+	11, // 83: tikvpb.Tikv.KvCleanup:input_type -> kvrpcpb.CleanupRequest
+	13, // 84: tikvpb.Tikv.KvBatchRollback:input_type -> kvrpcpb.BatchRollbackRequest
+	16, // 85: tikvpb.Tikv.KvGC:input_type -> kvrpcpb.GCRequest
+	17, // 86: tikvpb.Tikv.KvDeleteRange:input_type -> kvrpcpb.DeleteRangeRequest
+	27, // 87: tikvpb.Tikv.Coprocessor:input_type -> coprocessor.Request
+	64, // 88: tikvpb.Tikv.SplitRegion:input_type -> kvrpcpb.SplitRegionRequest
+	65, // 89: tikvpb.Tikv.GetStoreSafeTS:input_type -> kvrpcpb.StoreSafeTSRequest
+	66, // 90: tikvpb.Tikv.UnsafeDestroyRange:input_type -> kvrpcpb.UnsafeDestroyRangeRequest
+	67, // 91: tikvpb.Tikv.MvccGetByKey:input_type -> kvrpcpb.MvccGetByKeyRequest
+	68, // 92: tikvpb.Tikv.MvccGetByStartTs:input_type -> kvrpcpb.MvccGetByStartTsRequest
+	33, // 93: tikvpb.Tikv.GetHealthFeedback:input_type -> kvrpcpb.GetHealthFeedbackRequest
+	0,  // 94: tikvpb.Tikv.BatchCommands:input_type -> tikvpb.BatchCommandsRequest
+	45, // 95: tikvpb.Tikv.RawGet:output_type -> kvrpcpb.RawGetResponse
+	46, // 96: tikvpb.Tikv.RawBatchGet:output_type -> kvrpcpb.RawBatchGetResponse
+	47, // 97: tikvpb.Tikv.RawPut:output_type -> kvrpcpb.RawPutResponse
+	48, // 98: tikvpb.Tikv.RawBatchPut:output_type -> kvrpcpb.RawBatchPutResponse
+	49, // 99: tikvpb.Tikv.RawDelete:output_type -> kvrpcpb.RawDeleteResponse
+	50, // 100: tikvpb.Tikv.RawBatchDelete:output_type -> kvrpcpb.RawBatchDeleteResponse
+	51, // 101: tikvpb.Tikv.RawScan:output_type -> kvrpcpb.RawScanResponse
+	52, // 102: tikvpb.Tikv.RawDeleteRange:output_type -> kvrpcpb.RawDeleteRangeResponse
+	53, // 103: tikvpb.Tikv.RawBatchScan:output_type -> kvrpcpb.RawBatchScanResponse
+	69, // 104: tikvpb.Tikv.RawGetKeyTTL:output_type -> kvrpcpb.RawGetKeyTTLResponse
+	70, // 105: tikvpb.Tikv.RawCompareAndSwap:output_type -> kvrpcpb.RawCASResponse
+	71, // 106: tikvpb.Tikv.RawChecksum:output_type -> kvrpcpb.RawChecksumResponse
+	34, // 107: tikvpb.Tikv.KvGet:output_type -> kvrpcpb.GetResponse
+	35, // 108: tikvpb.Tikv.KvScan:output_type -> kvrpcpb.ScanResponse
+	39, // 109: tikvpb.Tikv.KvBatchGet:output_type -> kvrpcpb.BatchGetResponse
+	36, // 110: tikvpb.Tikv.KvPrewrite:output_type -> kvrpcpb.PrewriteResponse
+	37, // 111: tikvpb.Tikv.KvCommit:output_type -> kvrpcpb.CommitResponse
+	55, // 112: tikvpb.Tikv.KvPessimisticLock:output_type -> kvrpcpb.PessimisticLockResponse
+	56, // 113: tikvpb.Tikv.KVPessimisticRollback:output_type -> kvrpcpb.PessimisticRollbackResponse
+	58, // 114: tikvpb.Tikv.KvTxnHeartBeat:output_type -> kvrpcpb.TxnHeartBeatResponse
+	57, // 115: tikvpb.Tikv.KvCheckTxnStatus:output_type -> kvrpcpb.CheckTxnStatusResponse
+	59, // 116: tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> kvrpcpb.CheckSecondaryLocksResponse
+	42, // 117: tikvpb.Tikv.KvResolveLock:output_type -> kvrpcpb.ResolveLockResponse
+	41, // 118: tikvpb.Tikv.KvScanLock:output_type -> kvrpcpb.ScanLockResponse
+	38, // 119: tikvpb.Tikv.KvCleanup:output_type -> kvrpcpb.CleanupResponse
+	40, // 120: tikvpb.Tikv.KvBatchRollback:output_type -> kvrpcpb.BatchRollbackResponse
+	43, // 121: tikvpb.Tikv.KvGC:output_type -> kvrpcpb.GCResponse
+	44, // 122: tikvpb.Tikv.KvDeleteRange:output_type -> kvrpcpb.DeleteRangeResponse
+	54, // 123: tikvpb.Tikv.Coprocessor:output_type -> coprocessor.Response
+	72, // 124: tikvpb.Tikv.SplitRegion:output_type -> kvrpcpb.SplitRegionResponse
+	73, // 125: tikvpb.Tikv.GetStoreSafeTS:output_type -> kvrpcpb.StoreSafeTSResponse
+	74, // 126: tikvpb.Tikv.UnsafeDestroyRange:output_type -> kvrpcpb.UnsafeDestroyRangeResponse
+	75, // 127: tikvpb.Tikv.MvccGetByKey:output_type -> kvrpcpb.MvccGetByKeyResponse
+	76, // 128: tikvpb.Tikv.MvccGetByStartTs:output_type -> kvrpcpb.MvccGetByStartTsResponse
+	60, // 129: tikvpb.Tikv.GetHealthFeedback:output_type -> kvrpcpb.GetHealthFeedbackResponse
+	1,  // 130: tikvpb.Tikv.BatchCommands:output_type -> tikvpb.BatchCommandsResponse
+	95, // [95:131] is the sub-list for method output_type
+	59, // [59:95] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_tikvpb_proto_init() }
@@ -1652,6 +1696,7 @@ func file_tikvpb_proto_init() {
 		(*BatchCommandsRequest_Request_RawScan)(nil),
 		(*BatchCommandsRequest_Request_RawDeleteRange)(nil),
 		(*BatchCommandsRequest_Request_RawBatchScan)(nil),
+		(*BatchCommandsRequest_Request_Coprocessor)(nil),
 		(*BatchCommandsRequest_Request_PessimisticLock)(nil),
 		(*BatchCommandsRequest_Request_PessimisticRollback)(nil),
 		(*BatchCommandsRequest_Request_CheckTxnStatus)(nil),
@@ -1681,6 +1726,7 @@ func file_tikvpb_proto_init() {
 		(*BatchCommandsResponse_Response_RawScan)(nil),
 		(*BatchCommandsResponse_Response_RawDeleteRange)(nil),
 		(*BatchCommandsResponse_Response_RawBatchScan)(nil),
+		(*BatchCommandsResponse_Response_Coprocessor)(nil),
 		(*BatchCommandsResponse_Response_PessimisticLock)(nil),
 		(*BatchCommandsResponse_Response_PessimisticRollback)(nil),
 		(*BatchCommandsResponse_Response_CheckTxnStatus)(nil),

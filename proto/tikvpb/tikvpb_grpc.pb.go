@@ -17,6 +17,7 @@ import (
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
+	coprocessor "tinykv/proto/coprocessor"
 	kvrpcpb "tinykv/proto/kvrpcpb"
 )
 
@@ -54,6 +55,7 @@ const (
 	Tikv_KvBatchRollback_FullMethodName       = "/tikvpb.Tikv/KvBatchRollback"
 	Tikv_KvGC_FullMethodName                  = "/tikvpb.Tikv/KvGC"
 	Tikv_KvDeleteRange_FullMethodName         = "/tikvpb.Tikv/KvDeleteRange"
+	Tikv_Coprocessor_FullMethodName           = "/tikvpb.Tikv/Coprocessor"
 	Tikv_SplitRegion_FullMethodName           = "/tikvpb.Tikv/SplitRegion"
 	Tikv_GetStoreSafeTS_FullMethodName        = "/tikvpb.Tikv/GetStoreSafeTS"
 	Tikv_UnsafeDestroyRange_FullMethodName    = "/tikvpb.Tikv/UnsafeDestroyRange"
@@ -127,6 +129,8 @@ type TikvClient interface {
 	KvGC(ctx context.Context, in *kvrpcpb.GCRequest, opts ...grpc.CallOption) (*kvrpcpb.GCResponse, error)
 	// Removes a range with all its versions. No transaction may use the range.
 	KvDeleteRange(ctx context.Context, in *kvrpcpb.DeleteRangeRequest, opts ...grpc.CallOption) (*kvrpcpb.DeleteRangeResponse, error)
+	// Runs a part of a SQL query on the data of one region.
+	Coprocessor(ctx context.Context, in *coprocessor.Request, opts ...grpc.CallOption) (*coprocessor.Response, error)
 	// Splits a region at keys that the client chooses.
 	SplitRegion(ctx context.Context, in *kvrpcpb.SplitRegionRequest, opts ...grpc.CallOption) (*kvrpcpb.SplitRegionResponse, error)
 	// Returns the timestamp up to which every region of this store can serve stale reads.
@@ -432,6 +436,16 @@ func (c *tikvClient) KvDeleteRange(ctx context.Context, in *kvrpcpb.DeleteRangeR
 	return out, nil
 }
 
+func (c *tikvClient) Coprocessor(ctx context.Context, in *coprocessor.Request, opts ...grpc.CallOption) (*coprocessor.Response, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(coprocessor.Response)
+	err := c.cc.Invoke(ctx, Tikv_Coprocessor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *tikvClient) SplitRegion(ctx context.Context, in *kvrpcpb.SplitRegionRequest, opts ...grpc.CallOption) (*kvrpcpb.SplitRegionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(kvrpcpb.SplitRegionResponse)
@@ -569,6 +583,8 @@ type TikvServer interface {
 	KvGC(context.Context, *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error)
 	// Removes a range with all its versions. No transaction may use the range.
 	KvDeleteRange(context.Context, *kvrpcpb.DeleteRangeRequest) (*kvrpcpb.DeleteRangeResponse, error)
+	// Runs a part of a SQL query on the data of one region.
+	Coprocessor(context.Context, *coprocessor.Request) (*coprocessor.Response, error)
 	// Splits a region at keys that the client chooses.
 	SplitRegion(context.Context, *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error)
 	// Returns the timestamp up to which every region of this store can serve stale reads.
@@ -677,6 +693,9 @@ func (UnimplementedTikvServer) KvGC(context.Context, *kvrpcpb.GCRequest) (*kvrpc
 }
 func (UnimplementedTikvServer) KvDeleteRange(context.Context, *kvrpcpb.DeleteRangeRequest) (*kvrpcpb.DeleteRangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method KvDeleteRange not implemented")
+}
+func (UnimplementedTikvServer) Coprocessor(context.Context, *coprocessor.Request) (*coprocessor.Response, error) {
+	return nil, status.Error(codes.Unimplemented, "method Coprocessor not implemented")
 }
 func (UnimplementedTikvServer) SplitRegion(context.Context, *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SplitRegion not implemented")
@@ -1224,6 +1243,24 @@ func _Tikv_KvDeleteRange_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Tikv_Coprocessor_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(coprocessor.Request)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TikvServer).Coprocessor(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Tikv_Coprocessor_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TikvServer).Coprocessor(ctx, req.(*coprocessor.Request))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Tikv_SplitRegion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(kvrpcpb.SplitRegionRequest)
 	if err := dec(in); err != nil {
@@ -1457,6 +1494,10 @@ var Tikv_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "KvDeleteRange",
 			Handler:    _Tikv_KvDeleteRange_Handler,
+		},
+		{
+			MethodName: "Coprocessor",
+			Handler:    _Tikv_Coprocessor_Handler,
 		},
 		{
 			MethodName: "SplitRegion",

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/bufbuild/protocompile"
+	_ "github.com/pingcap/kvproto/pkg/coprocessor"
 	_ "github.com/pingcap/kvproto/pkg/eraftpb"
 	_ "github.com/pingcap/kvproto/pkg/errorpb"
 	_ "github.com/pingcap/kvproto/pkg/kvrpcpb"
@@ -180,8 +181,8 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	}
 }
 
-// internal are the files without an original: the protocol between our own stores.
-var internal = []string{"storepb.proto"}
+// internal are the files without an original in kvproto: the protocol between our own stores, and TiDB's plans.
+var internal = []string{"storepb.proto", "tipb.proto"}
 
 // ourFiles returns the names of our files that have an original.
 func ourFiles(t *testing.T) []string {
