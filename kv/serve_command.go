@@ -93,6 +93,8 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		"default) or raw (raw pairs only); for a cluster it is a flag of the scheduler")
 	flags.StringVar(&f.AdvertiseHost, "advertise-host", "", "host that clients and other stores dial, if it is another one")
 	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute, "time between two removals of expired pairs from the disk")
+	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime, "how long old versions of transactions are kept; use the same on "+
+		"all stores. With TiDB, tidb_gc_life_time decides instead")
 	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn, error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "format of the log on the standard error: text, json")
 	f.certificates.AddFlags(flags)

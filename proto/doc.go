@@ -42,7 +42,6 @@
 //
 // # What is left out
 //
-// Bulk import, backup and change feeds; flashback; tenants
-// (keyspaces, resource groups); execution details in responses; encryption at rest. TiKV's protocol between stores is left out,
-// too: our stores talk only to each other.
+// Change feeds; flashback; tenants (keyspaces, limits of resource groups); execution details in responses; encryption at rest. TiKV's
+// protocol between stores is left out, too: our stores talk only to each other.
 package proto

@@ -39,6 +39,7 @@ type Config struct {
 	API           client.API // which clients a new standalone store serves; "": client.TxnAPI. In a cluster, the scheduler decides
 
 	SweepInterval time.Duration // between two removals of expired pairs from the disk; 0: none
+	GCLifeTime    time.Duration // how long old versions are kept, unless the cluster has TiDB; 0: DefaultGCLifeTime
 	Version       string        // of the program, for the status page
 	Logger        *slog.Logger  // nil: no log
 
@@ -87,6 +88,7 @@ func (c Config) withDefaults() Config {
 	if c.system.fs == nil {
 		c.system = realSystem
 	}
+	c.GCLifeTime = cmp.Or(c.GCLifeTime, DefaultGCLifeTime)
 	c.RegionMaxSize = cmp.Or(c.RegionMaxSize, DefaultRegionMaxSize)
 	c.RegionMaxKeys = cmp.Or(c.RegionMaxKeys, DefaultRegionMaxKeys)
 	c.RegionSplitSize = cmp.Or(c.RegionSplitSize, c.RegionMaxSize/3*2)
@@ -116,6 +118,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("--engine %s: only a standalone store can use it; stores of a cluster use %s", c.Engine, open.Default)
 	case c.SweepInterval < 0:
 		return fmt.Errorf("--sweep-interval %v: use a time such as 10m, or 0 for none", c.SweepInterval)
+	case c.GCLifeTime < time.Second:
+		return fmt.Errorf("--gc-life-time %v: use at least 1s, and more than the longest transaction takes", c.GCLifeTime)
 	case c.TickInterval < minTick || c.TickInterval > maxTick:
 		return fmt.Errorf("--tick %v: use %v to %v", c.TickInterval, minTick, maxTick)
 	case c.RegionSplitSize > c.RegionMaxSize:

@@ -1,5 +1,8 @@
 // Garbage collection of old versions. The store that leads the first region advances the safe point. All stores ask the scheduler
 // for the safe point. They refuse to read below it, and delete the versions that only such reads need.
+//
+// Once TiDB has started on a cluster, it alone advances the safe point: only it knows its life time and its open transactions. That
+// holds while TiDB is down, too, or its restart would lose the history that it was told to keep.
 
 package node
 
@@ -17,9 +20,10 @@ import (
 )
 
 const (
-	// gcInterval is the time between two collections, and gcLifeTime is how long old versions are kept. TiDB has the same defaults.
-	gcInterval = 10 * time.Minute
-	gcLifeTime = 10 * time.Minute
+	// DefaultGCLifeTime is how long old versions are kept, and maxGCInterval bounds the time between two collections. TiDB has the
+	// same defaults.
+	DefaultGCLifeTime = 10 * time.Minute
+	maxGCInterval     = 10 * time.Minute
 	// gcLimit bounds how long one collection looks for old locks.
 	gcLimit = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
@@ -28,10 +32,10 @@ const (
 	safePointDelay = 5 * safePointInterval
 )
 
-// advanceSafePoint lets the stores delete versions that are older than gcLifeTime, until ctx ends.
+// advanceSafePoint lets the stores delete versions that are older than Config.GCLifeTime, until ctx ends.
 func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
-	for every(ctx, gcInterval) {
+	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
 		leadsFirst := func(v replica.View) bool { return v.Leads() && len(v.Region.Range.Start) == 0 }
 		if slices.ContainsFunc(s.Views(), leadsFirst) {
 			warnings.warn(ctx, "cannot advance the safe point of garbage collection, will try again", n.advanceSafePointOnce(ctx))
@@ -42,6 +46,9 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcLimit)
 	defer cancel()
+	if has, err := n.membership.scheduler.HasTiDB(ctx); has || err != nil {
+		return err
+	}
 	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1, DialOptions: n.cfg.dialOptions()})
 	if err != nil {
 		return err
@@ -51,7 +58,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = kv.CollectGarbage(ctx, now-uint64(gcLifeTime.Milliseconds())<<18)
+	_, err = kv.CollectGarbage(ctx, now-min(now>>18, uint64(n.cfg.GCLifeTime.Milliseconds()))<<18)
 	return err
 }
 

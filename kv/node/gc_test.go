@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 func TestSafePointIsTenMinutesOld(t *testing.T) {
@@ -17,4 +18,17 @@ func TestSafePointIsTenMinutesOld(t *testing.T) {
 	require.NoError(t, err)
 	age := time.Duration(now>>18-safePoint>>18) * time.Millisecond
 	assert.InDelta(t, 10*time.Minute, age, float64(time.Minute))
+}
+
+func TestSafePointIsLeftToTiDB(t *testing.T) {
+	n := start(t, config(t))
+	etcd, err := clientv3.NewFromURL(n.SchedulerAddr())
+	require.NoError(t, err)
+	defer etcd.Close()
+	_, err = etcd.Put(step(t), "/tidb/ddl/global_schema_version", "1")
+	require.NoError(t, err)
+	require.NoError(t, n.advanceSafePointOnce(step(t)))
+	safePoint, err := n.membership.scheduler.SafePoint(step(t))
+	require.NoError(t, err)
+	assert.Zero(t, safePoint)
 }

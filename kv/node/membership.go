@@ -22,6 +22,7 @@ import (
 	"tinykv/kv/region"
 	"tinykv/kv/sys/security"
 	"tinykv/kv/tools/admin"
+	"tinykv/proto"
 	"tinykv/scheduler/client"
 )
 
@@ -32,10 +33,10 @@ const (
 	waitingInterval   = 10 * time.Second // between two log lines about the same trouble
 )
 
-// The kinds of stores, as the scheduler shows them.
+// The kinds of stores, as the scheduler shows them: in their versions, after the part that TiDB's tools compare.
 const (
-	standaloneKind = "standalone"
-	replicatedKind = "replicated"
+	standaloneKind = proto.Version + "+standalone"
+	replicatedKind = proto.Version + "+replicated"
 )
 
 // firstEpoch is the epoch of a region that has never changed.

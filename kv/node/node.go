@@ -288,6 +288,7 @@ func (n *Node) serve(s storage, p ports) {
 	n.registry.MustRegister(metrics)
 	options := server.Options{
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
+		ImportDir: n.cfg.DataDir,
 	}
 	if !n.cfg.standalone() {
 		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.dialOptions()...)

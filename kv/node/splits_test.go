@@ -157,9 +157,10 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 	}
 	assert.Len(t, split("m").GetRegions(), 2)
 	for name, keys := range map[string][]string{
-		"no key": nil, "the start of the region": {""}, "outside the region": {"x"}, "out of order": {"b", "a"}, "twice": {"a", "a"},
+		"no key": nil, "the start of the region": {""}, "outside the region": {"x"},
 	} {
 		assert.NotEmpty(t, split(keys...).GetErrors(), name)
 	}
 	assert.Len(t, statusOf(t, n).Regions, 2)
+	assert.Len(t, split("b", "a", "b").GetRegions(), 3, "keys repeat, in any order")
 }

@@ -85,10 +85,16 @@ type tikvConfig struct {
 		EnableTTL  bool   `json:"enable-ttl"`
 		Engine     string `json:"engine"`
 	} `json:"storage"`
+	Coprocessor struct {
+		RegionSplitSize string `json:"region-split-size"`
+		RegionSplitKeys uint64 `json:"region-split-keys"`
+	} `json:"coprocessor"`
 }
 
 func (n *Node) storageConfig() (c tikvConfig) {
 	c.Storage.APIVersion, c.Storage.EnableTTL, c.Storage.Engine = 1, true, n.cfg.Engine
+	part := n.cfg.splitLimits().part
+	c.Coprocessor.RegionSplitSize, c.Coprocessor.RegionSplitKeys = fmt.Sprint(part.bytes, "B"), part.keys
 	return c
 }
 

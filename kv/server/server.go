@@ -23,6 +23,7 @@ type Options struct {
 	Metrics     *Metrics         // nil: nothing is counted
 	MaxRequests int              // requests in progress; others get server_is_busy; 0: 4096
 	RawOnly     bool             // the cluster has no transactions: they are refused
+	ImportDir   string           // for the temporary files of imports; "": the system's
 
 	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
 	Timestamp func(context.Context) (uint64, error)
@@ -57,6 +58,8 @@ type Server struct {
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
 
+	importDir string // see Options
+
 	stopOnce sync.Once
 	stopping chan struct{} // closed by Stop
 }
@@ -76,6 +79,7 @@ func New(storage Storage, options Options) *Server {
 		rawOnly:     options.RawOnly,
 		deadlock:    options.Deadlock,
 		connect:     options.Connect,
+		importDir:   options.ImportDir,
 		stopping:    make(chan struct{}),
 	}
 	if s.clock == nil {
@@ -95,7 +99,10 @@ func New(storage Storage, options Options) *Server {
 }
 
 // Register adds the server's calls to g, which must have the options of GRPCOptions.
-func (s *Server) Register(g grpc.ServiceRegistrar) { tikvpb.RegisterTikvServer(g, s) }
+func (s *Server) Register(g grpc.ServiceRegistrar) {
+	tikvpb.RegisterTikvServer(g, s)
+	s.registerBulk(g)
+}
 
 // Stop ends the BatchCommands streams after they have sent the responses to all received requests. Clients never close these
 // streams, so grpc.Server.GracefulStop would wait for them without end.

@@ -3,7 +3,9 @@
 package server
 
 import (
+	"bytes"
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,7 +16,7 @@ import (
 )
 
 // SplitRegion makes each key the start of a region, and returns all regions that now cover the old one, in order. The keys must
-// be in the region, not at its start, and ascending. Without is_raw_kv they are keys of transactions, whose regions begin at
+// be in the region and not at its start; they may repeat, in any order. Without is_raw_kv they are keys of transactions, whose regions begin at
 // the encoded keys.
 func (s *Server) SplitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error) {
 	splitter, ok := s.storage.(Splitter)
@@ -32,6 +34,7 @@ func (s *Server) SplitRegion(ctx context.Context, req *kvrpcpb.SplitRegionReques
 		}
 		keys = encoded
 	}
+	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
 	parts, err := splitter.SplitRegion(ctx, req.GetContext(), keys)
 	if err != nil {
 		return nil, err

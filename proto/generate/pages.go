@@ -6,6 +6,7 @@ package main
 import (
 	"fmt"
 	"go/format"
+	"path"
 	"strings"
 
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -19,7 +20,7 @@ const packageField = 2
 func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]generatedFile, error) {
 	var files []generatedFile
 	for _, file := range request.ProtoFile {
-		name := file.GetPackage()
+		name := path.Base(file.GetOptions().GetGoPackage())
 		comment := packageComment(file)
 		if !strings.HasPrefix(comment, " Package "+name+" ") {
 			return nil, fmt.Errorf("proto/%s: begin the comment above its package line with %q",
@@ -35,8 +36,8 @@ func packagePages(request *pluginpb.CodeGeneratorRequest, module string) ([]gene
 		if err != nil {
 			return nil, fmt.Errorf("format the page of %s: %w", name, err)
 		}
-		path := strings.TrimPrefix(file.GetOptions().GetGoPackage(), module+"/") + "/doc.go"
-		files = append(files, generatedFile{path: path, content: string(content)})
+		dir := strings.TrimPrefix(file.GetOptions().GetGoPackage(), module+"/")
+		files = append(files, generatedFile{path: dir + "/doc.go", content: string(content)})
 	}
 	return files, nil
 }

@@ -930,6 +930,107 @@ func (x *TsoResponse) GetTimestamp() *Timestamp {
 	return nil
 }
 
+// Asks for the external timestamp.
+type GetExternalTimestampRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// See RequestHeader.
+	Header        *RequestHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetExternalTimestampRequest) Reset() {
+	*x = GetExternalTimestampRequest{}
+	mi := &file_pdpb_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetExternalTimestampRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetExternalTimestampRequest) ProtoMessage() {}
+
+func (x *GetExternalTimestampRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pdpb_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetExternalTimestampRequest.ProtoReflect.Descriptor instead.
+func (*GetExternalTimestampRequest) Descriptor() ([]byte, []int) {
+	return file_pdpb_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetExternalTimestampRequest) GetHeader() *RequestHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+// The external timestamp.
+type GetExternalTimestampResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// See ResponseHeader.
+	Header *ResponseHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// 0 if it was never set. TinyKV has no call that sets it.
+	Timestamp     uint64 `protobuf:"varint,2,opt,name=timestamp,proto3" json:"timestamp,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetExternalTimestampResponse) Reset() {
+	*x = GetExternalTimestampResponse{}
+	mi := &file_pdpb_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetExternalTimestampResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetExternalTimestampResponse) ProtoMessage() {}
+
+func (x *GetExternalTimestampResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pdpb_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetExternalTimestampResponse.ProtoReflect.Descriptor instead.
+func (*GetExternalTimestampResponse) Descriptor() ([]byte, []int) {
+	return file_pdpb_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *GetExternalTimestampResponse) GetHeader() *ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *GetExternalTimestampResponse) GetTimestamp() uint64 {
+	if x != nil {
+		return x.Timestamp
+	}
+	return 0
+}
+
 // Asks for the least timestamp.
 type GetMinTSRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -941,7 +1042,7 @@ type GetMinTSRequest struct {
 
 func (x *GetMinTSRequest) Reset() {
 	*x = GetMinTSRequest{}
-	mi := &file_pdpb_proto_msgTypes[11]
+	mi := &file_pdpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1054,7 @@ func (x *GetMinTSRequest) String() string {
 func (*GetMinTSRequest) ProtoMessage() {}
 
 func (x *GetMinTSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[11]
+	mi := &file_pdpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1067,7 @@ func (x *GetMinTSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinTSRequest.ProtoReflect.Descriptor instead.
 func (*GetMinTSRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{11}
+	return file_pdpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetMinTSRequest) GetHeader() *RequestHeader {
@@ -989,7 +1090,7 @@ type GetMinTSResponse struct {
 
 func (x *GetMinTSResponse) Reset() {
 	*x = GetMinTSResponse{}
-	mi := &file_pdpb_proto_msgTypes[12]
+	mi := &file_pdpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1102,7 @@ func (x *GetMinTSResponse) String() string {
 func (*GetMinTSResponse) ProtoMessage() {}
 
 func (x *GetMinTSResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[12]
+	mi := &file_pdpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1115,7 @@ func (x *GetMinTSResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinTSResponse.ProtoReflect.Descriptor instead.
 func (*GetMinTSResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{12}
+	return file_pdpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetMinTSResponse) GetHeader() *ResponseHeader {
@@ -1046,7 +1147,7 @@ type BootstrapRequest struct {
 
 func (x *BootstrapRequest) Reset() {
 	*x = BootstrapRequest{}
-	mi := &file_pdpb_proto_msgTypes[13]
+	mi := &file_pdpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1159,7 @@ func (x *BootstrapRequest) String() string {
 func (*BootstrapRequest) ProtoMessage() {}
 
 func (x *BootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[13]
+	mi := &file_pdpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1172,7 @@ func (x *BootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootstrapRequest.ProtoReflect.Descriptor instead.
 func (*BootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{13}
+	return file_pdpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BootstrapRequest) GetHeader() *RequestHeader {
@@ -1106,7 +1207,7 @@ type BootstrapResponse struct {
 
 func (x *BootstrapResponse) Reset() {
 	*x = BootstrapResponse{}
-	mi := &file_pdpb_proto_msgTypes[14]
+	mi := &file_pdpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1219,7 @@ func (x *BootstrapResponse) String() string {
 func (*BootstrapResponse) ProtoMessage() {}
 
 func (x *BootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[14]
+	mi := &file_pdpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1232,7 @@ func (x *BootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootstrapResponse.ProtoReflect.Descriptor instead.
 func (*BootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{14}
+	return file_pdpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *BootstrapResponse) GetHeader() *ResponseHeader {
@@ -1152,7 +1253,7 @@ type IsBootstrappedRequest struct {
 
 func (x *IsBootstrappedRequest) Reset() {
 	*x = IsBootstrappedRequest{}
-	mi := &file_pdpb_proto_msgTypes[15]
+	mi := &file_pdpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1265,7 @@ func (x *IsBootstrappedRequest) String() string {
 func (*IsBootstrappedRequest) ProtoMessage() {}
 
 func (x *IsBootstrappedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[15]
+	mi := &file_pdpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1278,7 @@ func (x *IsBootstrappedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsBootstrappedRequest.ProtoReflect.Descriptor instead.
 func (*IsBootstrappedRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{15}
+	return file_pdpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *IsBootstrappedRequest) GetHeader() *RequestHeader {
@@ -1200,7 +1301,7 @@ type IsBootstrappedResponse struct {
 
 func (x *IsBootstrappedResponse) Reset() {
 	*x = IsBootstrappedResponse{}
-	mi := &file_pdpb_proto_msgTypes[16]
+	mi := &file_pdpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1212,7 +1313,7 @@ func (x *IsBootstrappedResponse) String() string {
 func (*IsBootstrappedResponse) ProtoMessage() {}
 
 func (x *IsBootstrappedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[16]
+	mi := &file_pdpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1225,7 +1326,7 @@ func (x *IsBootstrappedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsBootstrappedResponse.ProtoReflect.Descriptor instead.
 func (*IsBootstrappedResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{16}
+	return file_pdpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *IsBootstrappedResponse) GetHeader() *ResponseHeader {
@@ -1253,7 +1354,7 @@ type AllocIDRequest struct {
 
 func (x *AllocIDRequest) Reset() {
 	*x = AllocIDRequest{}
-	mi := &file_pdpb_proto_msgTypes[17]
+	mi := &file_pdpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1366,7 @@ func (x *AllocIDRequest) String() string {
 func (*AllocIDRequest) ProtoMessage() {}
 
 func (x *AllocIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[17]
+	mi := &file_pdpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1379,7 @@ func (x *AllocIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocIDRequest.ProtoReflect.Descriptor instead.
 func (*AllocIDRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{17}
+	return file_pdpb_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AllocIDRequest) GetHeader() *RequestHeader {
@@ -1301,7 +1402,7 @@ type AllocIDResponse struct {
 
 func (x *AllocIDResponse) Reset() {
 	*x = AllocIDResponse{}
-	mi := &file_pdpb_proto_msgTypes[18]
+	mi := &file_pdpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1414,7 @@ func (x *AllocIDResponse) String() string {
 func (*AllocIDResponse) ProtoMessage() {}
 
 func (x *AllocIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[18]
+	mi := &file_pdpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1427,7 @@ func (x *AllocIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocIDResponse.ProtoReflect.Descriptor instead.
 func (*AllocIDResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{18}
+	return file_pdpb_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AllocIDResponse) GetHeader() *ResponseHeader {
@@ -1354,7 +1455,7 @@ type GetClusterConfigRequest struct {
 
 func (x *GetClusterConfigRequest) Reset() {
 	*x = GetClusterConfigRequest{}
-	mi := &file_pdpb_proto_msgTypes[19]
+	mi := &file_pdpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1467,7 @@ func (x *GetClusterConfigRequest) String() string {
 func (*GetClusterConfigRequest) ProtoMessage() {}
 
 func (x *GetClusterConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[19]
+	mi := &file_pdpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1480,7 @@ func (x *GetClusterConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterConfigRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterConfigRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{19}
+	return file_pdpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetClusterConfigRequest) GetHeader() *RequestHeader {
@@ -1402,7 +1503,7 @@ type GetClusterConfigResponse struct {
 
 func (x *GetClusterConfigResponse) Reset() {
 	*x = GetClusterConfigResponse{}
-	mi := &file_pdpb_proto_msgTypes[20]
+	mi := &file_pdpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1515,7 @@ func (x *GetClusterConfigResponse) String() string {
 func (*GetClusterConfigResponse) ProtoMessage() {}
 
 func (x *GetClusterConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[20]
+	mi := &file_pdpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1528,7 @@ func (x *GetClusterConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterConfigResponse.ProtoReflect.Descriptor instead.
 func (*GetClusterConfigResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{20}
+	return file_pdpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetClusterConfigResponse) GetHeader() *ResponseHeader {
@@ -1457,7 +1558,7 @@ type PutClusterConfigRequest struct {
 
 func (x *PutClusterConfigRequest) Reset() {
 	*x = PutClusterConfigRequest{}
-	mi := &file_pdpb_proto_msgTypes[21]
+	mi := &file_pdpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1570,7 @@ func (x *PutClusterConfigRequest) String() string {
 func (*PutClusterConfigRequest) ProtoMessage() {}
 
 func (x *PutClusterConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[21]
+	mi := &file_pdpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1583,7 @@ func (x *PutClusterConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterConfigRequest.ProtoReflect.Descriptor instead.
 func (*PutClusterConfigRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{21}
+	return file_pdpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutClusterConfigRequest) GetHeader() *RequestHeader {
@@ -1510,7 +1611,7 @@ type PutClusterConfigResponse struct {
 
 func (x *PutClusterConfigResponse) Reset() {
 	*x = PutClusterConfigResponse{}
-	mi := &file_pdpb_proto_msgTypes[22]
+	mi := &file_pdpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1522,7 +1623,7 @@ func (x *PutClusterConfigResponse) String() string {
 func (*PutClusterConfigResponse) ProtoMessage() {}
 
 func (x *PutClusterConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[22]
+	mi := &file_pdpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1535,7 +1636,7 @@ func (x *PutClusterConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterConfigResponse.ProtoReflect.Descriptor instead.
 func (*PutClusterConfigResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{22}
+	return file_pdpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutClusterConfigResponse) GetHeader() *ResponseHeader {
@@ -1558,7 +1659,7 @@ type GetStoreRequest struct {
 
 func (x *GetStoreRequest) Reset() {
 	*x = GetStoreRequest{}
-	mi := &file_pdpb_proto_msgTypes[23]
+	mi := &file_pdpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1671,7 @@ func (x *GetStoreRequest) String() string {
 func (*GetStoreRequest) ProtoMessage() {}
 
 func (x *GetStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[23]
+	mi := &file_pdpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1684,7 @@ func (x *GetStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStoreRequest.ProtoReflect.Descriptor instead.
 func (*GetStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{23}
+	return file_pdpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetStoreRequest) GetHeader() *RequestHeader {
@@ -1616,7 +1717,7 @@ type GetStoreResponse struct {
 
 func (x *GetStoreResponse) Reset() {
 	*x = GetStoreResponse{}
-	mi := &file_pdpb_proto_msgTypes[24]
+	mi := &file_pdpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1729,7 @@ func (x *GetStoreResponse) String() string {
 func (*GetStoreResponse) ProtoMessage() {}
 
 func (x *GetStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[24]
+	mi := &file_pdpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1742,7 @@ func (x *GetStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStoreResponse.ProtoReflect.Descriptor instead.
 func (*GetStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{24}
+	return file_pdpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetStoreResponse) GetHeader() *ResponseHeader {
@@ -1678,7 +1779,7 @@ type PutStoreRequest struct {
 
 func (x *PutStoreRequest) Reset() {
 	*x = PutStoreRequest{}
-	mi := &file_pdpb_proto_msgTypes[25]
+	mi := &file_pdpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1791,7 @@ func (x *PutStoreRequest) String() string {
 func (*PutStoreRequest) ProtoMessage() {}
 
 func (x *PutStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[25]
+	mi := &file_pdpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1804,7 @@ func (x *PutStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStoreRequest.ProtoReflect.Descriptor instead.
 func (*PutStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{25}
+	return file_pdpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PutStoreRequest) GetHeader() *RequestHeader {
@@ -1731,7 +1832,7 @@ type PutStoreResponse struct {
 
 func (x *PutStoreResponse) Reset() {
 	*x = PutStoreResponse{}
-	mi := &file_pdpb_proto_msgTypes[26]
+	mi := &file_pdpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1844,7 @@ func (x *PutStoreResponse) String() string {
 func (*PutStoreResponse) ProtoMessage() {}
 
 func (x *PutStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[26]
+	mi := &file_pdpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1857,7 @@ func (x *PutStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStoreResponse.ProtoReflect.Descriptor instead.
 func (*PutStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{26}
+	return file_pdpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PutStoreResponse) GetHeader() *ResponseHeader {
@@ -1779,7 +1880,7 @@ type GetAllStoresRequest struct {
 
 func (x *GetAllStoresRequest) Reset() {
 	*x = GetAllStoresRequest{}
-	mi := &file_pdpb_proto_msgTypes[27]
+	mi := &file_pdpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1892,7 @@ func (x *GetAllStoresRequest) String() string {
 func (*GetAllStoresRequest) ProtoMessage() {}
 
 func (x *GetAllStoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[27]
+	mi := &file_pdpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1905,7 @@ func (x *GetAllStoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAllStoresRequest.ProtoReflect.Descriptor instead.
 func (*GetAllStoresRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{27}
+	return file_pdpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetAllStoresRequest) GetHeader() *RequestHeader {
@@ -1834,7 +1935,7 @@ type GetAllStoresResponse struct {
 
 func (x *GetAllStoresResponse) Reset() {
 	*x = GetAllStoresResponse{}
-	mi := &file_pdpb_proto_msgTypes[28]
+	mi := &file_pdpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1947,7 @@ func (x *GetAllStoresResponse) String() string {
 func (*GetAllStoresResponse) ProtoMessage() {}
 
 func (x *GetAllStoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[28]
+	mi := &file_pdpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1960,7 @@ func (x *GetAllStoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAllStoresResponse.ProtoReflect.Descriptor instead.
 func (*GetAllStoresResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{28}
+	return file_pdpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetAllStoresResponse) GetHeader() *ResponseHeader {
@@ -1889,7 +1990,7 @@ type TimeInterval struct {
 
 func (x *TimeInterval) Reset() {
 	*x = TimeInterval{}
-	mi := &file_pdpb_proto_msgTypes[29]
+	mi := &file_pdpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +2002,7 @@ func (x *TimeInterval) String() string {
 func (*TimeInterval) ProtoMessage() {}
 
 func (x *TimeInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[29]
+	mi := &file_pdpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2015,7 @@ func (x *TimeInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeInterval.ProtoReflect.Descriptor instead.
 func (*TimeInterval) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{29}
+	return file_pdpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TimeInterval) GetStartTimestamp() uint64 {
@@ -1970,7 +2071,7 @@ type StoreStats struct {
 
 func (x *StoreStats) Reset() {
 	*x = StoreStats{}
-	mi := &file_pdpb_proto_msgTypes[30]
+	mi := &file_pdpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2083,7 @@ func (x *StoreStats) String() string {
 func (*StoreStats) ProtoMessage() {}
 
 func (x *StoreStats) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[30]
+	mi := &file_pdpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2096,7 @@ func (x *StoreStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreStats.ProtoReflect.Descriptor instead.
 func (*StoreStats) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{30}
+	return file_pdpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoreStats) GetStoreId() uint64 {
@@ -2116,7 +2217,7 @@ type StoreHeartbeatRequest struct {
 
 func (x *StoreHeartbeatRequest) Reset() {
 	*x = StoreHeartbeatRequest{}
-	mi := &file_pdpb_proto_msgTypes[31]
+	mi := &file_pdpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2229,7 @@ func (x *StoreHeartbeatRequest) String() string {
 func (*StoreHeartbeatRequest) ProtoMessage() {}
 
 func (x *StoreHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[31]
+	mi := &file_pdpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2242,7 @@ func (x *StoreHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*StoreHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{31}
+	return file_pdpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoreHeartbeatRequest) GetHeader() *RequestHeader {
@@ -2171,7 +2272,7 @@ type StoreHeartbeatResponse struct {
 
 func (x *StoreHeartbeatResponse) Reset() {
 	*x = StoreHeartbeatResponse{}
-	mi := &file_pdpb_proto_msgTypes[32]
+	mi := &file_pdpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2284,7 @@ func (x *StoreHeartbeatResponse) String() string {
 func (*StoreHeartbeatResponse) ProtoMessage() {}
 
 func (x *StoreHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[32]
+	mi := &file_pdpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2297,7 @@ func (x *StoreHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*StoreHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{32}
+	return file_pdpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StoreHeartbeatResponse) GetHeader() *ResponseHeader {
@@ -2226,7 +2327,7 @@ type GetRegionRequest struct {
 
 func (x *GetRegionRequest) Reset() {
 	*x = GetRegionRequest{}
-	mi := &file_pdpb_proto_msgTypes[33]
+	mi := &file_pdpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2339,7 @@ func (x *GetRegionRequest) String() string {
 func (*GetRegionRequest) ProtoMessage() {}
 
 func (x *GetRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[33]
+	mi := &file_pdpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2352,7 @@ func (x *GetRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionRequest.ProtoReflect.Descriptor instead.
 func (*GetRegionRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{33}
+	return file_pdpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetRegionRequest) GetHeader() *RequestHeader {
@@ -2281,7 +2382,7 @@ type GetRegionByIDRequest struct {
 
 func (x *GetRegionByIDRequest) Reset() {
 	*x = GetRegionByIDRequest{}
-	mi := &file_pdpb_proto_msgTypes[34]
+	mi := &file_pdpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2394,7 @@ func (x *GetRegionByIDRequest) String() string {
 func (*GetRegionByIDRequest) ProtoMessage() {}
 
 func (x *GetRegionByIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[34]
+	mi := &file_pdpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2407,7 @@ func (x *GetRegionByIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionByIDRequest.ProtoReflect.Descriptor instead.
 func (*GetRegionByIDRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{34}
+	return file_pdpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetRegionByIDRequest) GetHeader() *RequestHeader {
@@ -2342,7 +2443,7 @@ type GetRegionResponse struct {
 
 func (x *GetRegionResponse) Reset() {
 	*x = GetRegionResponse{}
-	mi := &file_pdpb_proto_msgTypes[35]
+	mi := &file_pdpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2354,7 +2455,7 @@ func (x *GetRegionResponse) String() string {
 func (*GetRegionResponse) ProtoMessage() {}
 
 func (x *GetRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[35]
+	mi := &file_pdpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2367,7 +2468,7 @@ func (x *GetRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionResponse.ProtoReflect.Descriptor instead.
 func (*GetRegionResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{35}
+	return file_pdpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetRegionResponse) GetHeader() *ResponseHeader {
@@ -2418,7 +2519,7 @@ type PeerStats struct {
 
 func (x *PeerStats) Reset() {
 	*x = PeerStats{}
-	mi := &file_pdpb_proto_msgTypes[36]
+	mi := &file_pdpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2531,7 @@ func (x *PeerStats) String() string {
 func (*PeerStats) ProtoMessage() {}
 
 func (x *PeerStats) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[36]
+	mi := &file_pdpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2544,7 @@ func (x *PeerStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStats.ProtoReflect.Descriptor instead.
 func (*PeerStats) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{36}
+	return file_pdpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PeerStats) GetPeer() *metapb.Peer {
@@ -2473,7 +2574,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_pdpb_proto_msgTypes[37]
+	mi := &file_pdpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2586,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[37]
+	mi := &file_pdpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2599,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{37}
+	return file_pdpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeyRange) GetStartKey() []byte {
@@ -2532,7 +2633,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_pdpb_proto_msgTypes[38]
+	mi := &file_pdpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2544,7 +2645,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[38]
+	mi := &file_pdpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2557,7 +2658,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{38}
+	return file_pdpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Region) GetRegion() *metapb.Region {
@@ -2605,7 +2706,7 @@ type ScanRegionsRequest struct {
 
 func (x *ScanRegionsRequest) Reset() {
 	*x = ScanRegionsRequest{}
-	mi := &file_pdpb_proto_msgTypes[39]
+	mi := &file_pdpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2718,7 @@ func (x *ScanRegionsRequest) String() string {
 func (*ScanRegionsRequest) ProtoMessage() {}
 
 func (x *ScanRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[39]
+	mi := &file_pdpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2731,7 @@ func (x *ScanRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{39}
+	return file_pdpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ScanRegionsRequest) GetHeader() *RequestHeader {
@@ -2678,7 +2779,7 @@ type ScanRegionsResponse struct {
 
 func (x *ScanRegionsResponse) Reset() {
 	*x = ScanRegionsResponse{}
-	mi := &file_pdpb_proto_msgTypes[40]
+	mi := &file_pdpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2791,7 @@ func (x *ScanRegionsResponse) String() string {
 func (*ScanRegionsResponse) ProtoMessage() {}
 
 func (x *ScanRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[40]
+	mi := &file_pdpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2804,7 @@ func (x *ScanRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{40}
+	return file_pdpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ScanRegionsResponse) GetHeader() *ResponseHeader {
@@ -2751,7 +2852,7 @@ type BatchScanRegionsRequest struct {
 
 func (x *BatchScanRegionsRequest) Reset() {
 	*x = BatchScanRegionsRequest{}
-	mi := &file_pdpb_proto_msgTypes[41]
+	mi := &file_pdpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2864,7 @@ func (x *BatchScanRegionsRequest) String() string {
 func (*BatchScanRegionsRequest) ProtoMessage() {}
 
 func (x *BatchScanRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[41]
+	mi := &file_pdpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2877,7 @@ func (x *BatchScanRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchScanRegionsRequest.ProtoReflect.Descriptor instead.
 func (*BatchScanRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{41}
+	return file_pdpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BatchScanRegionsRequest) GetHeader() *RequestHeader {
@@ -2820,7 +2921,7 @@ type BatchScanRegionsResponse struct {
 
 func (x *BatchScanRegionsResponse) Reset() {
 	*x = BatchScanRegionsResponse{}
-	mi := &file_pdpb_proto_msgTypes[42]
+	mi := &file_pdpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2832,7 +2933,7 @@ func (x *BatchScanRegionsResponse) String() string {
 func (*BatchScanRegionsResponse) ProtoMessage() {}
 
 func (x *BatchScanRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[42]
+	mi := &file_pdpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2845,7 +2946,7 @@ func (x *BatchScanRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchScanRegionsResponse.ProtoReflect.Descriptor instead.
 func (*BatchScanRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{42}
+	return file_pdpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BatchScanRegionsResponse) GetHeader() *ResponseHeader {
@@ -2898,7 +2999,7 @@ type RegionHeartbeatRequest struct {
 
 func (x *RegionHeartbeatRequest) Reset() {
 	*x = RegionHeartbeatRequest{}
-	mi := &file_pdpb_proto_msgTypes[43]
+	mi := &file_pdpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3011,7 @@ func (x *RegionHeartbeatRequest) String() string {
 func (*RegionHeartbeatRequest) ProtoMessage() {}
 
 func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[43]
+	mi := &file_pdpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3024,7 @@ func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{43}
+	return file_pdpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RegionHeartbeatRequest) GetHeader() *RequestHeader {
@@ -3045,7 +3146,7 @@ type RegionHeartbeatResponse struct {
 
 func (x *RegionHeartbeatResponse) Reset() {
 	*x = RegionHeartbeatResponse{}
-	mi := &file_pdpb_proto_msgTypes[44]
+	mi := &file_pdpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3158,7 @@ func (x *RegionHeartbeatResponse) String() string {
 func (*RegionHeartbeatResponse) ProtoMessage() {}
 
 func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[44]
+	mi := &file_pdpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3171,7 @@ func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{44}
+	return file_pdpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RegionHeartbeatResponse) GetHeader() *ResponseHeader {
@@ -3149,7 +3250,7 @@ type ChangePeer struct {
 
 func (x *ChangePeer) Reset() {
 	*x = ChangePeer{}
-	mi := &file_pdpb_proto_msgTypes[45]
+	mi := &file_pdpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3161,7 +3262,7 @@ func (x *ChangePeer) String() string {
 func (*ChangePeer) ProtoMessage() {}
 
 func (x *ChangePeer) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[45]
+	mi := &file_pdpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3174,7 +3275,7 @@ func (x *ChangePeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeer.ProtoReflect.Descriptor instead.
 func (*ChangePeer) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{45}
+	return file_pdpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ChangePeer) GetPeer() *metapb.Peer {
@@ -3202,7 +3303,7 @@ type ChangePeerV2 struct {
 
 func (x *ChangePeerV2) Reset() {
 	*x = ChangePeerV2{}
-	mi := &file_pdpb_proto_msgTypes[46]
+	mi := &file_pdpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3315,7 @@ func (x *ChangePeerV2) String() string {
 func (*ChangePeerV2) ProtoMessage() {}
 
 func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[46]
+	mi := &file_pdpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3328,7 @@ func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{46}
+	return file_pdpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ChangePeerV2) GetChanges() []*ChangePeer {
@@ -3250,7 +3351,7 @@ type TransferLeader struct {
 
 func (x *TransferLeader) Reset() {
 	*x = TransferLeader{}
-	mi := &file_pdpb_proto_msgTypes[47]
+	mi := &file_pdpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3363,7 @@ func (x *TransferLeader) String() string {
 func (*TransferLeader) ProtoMessage() {}
 
 func (x *TransferLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[47]
+	mi := &file_pdpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3376,7 @@ func (x *TransferLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeader.ProtoReflect.Descriptor instead.
 func (*TransferLeader) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{47}
+	return file_pdpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TransferLeader) GetPeer() *metapb.Peer {
@@ -3303,7 +3404,7 @@ type Merge struct {
 
 func (x *Merge) Reset() {
 	*x = Merge{}
-	mi := &file_pdpb_proto_msgTypes[48]
+	mi := &file_pdpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3416,7 @@ func (x *Merge) String() string {
 func (*Merge) ProtoMessage() {}
 
 func (x *Merge) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[48]
+	mi := &file_pdpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3429,7 @@ func (x *Merge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merge.ProtoReflect.Descriptor instead.
 func (*Merge) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{48}
+	return file_pdpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Merge) GetTarget() *metapb.Region {
@@ -3351,7 +3452,7 @@ type SplitRegion struct {
 
 func (x *SplitRegion) Reset() {
 	*x = SplitRegion{}
-	mi := &file_pdpb_proto_msgTypes[49]
+	mi := &file_pdpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3363,7 +3464,7 @@ func (x *SplitRegion) String() string {
 func (*SplitRegion) ProtoMessage() {}
 
 func (x *SplitRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[49]
+	mi := &file_pdpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3376,7 +3477,7 @@ func (x *SplitRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegion.ProtoReflect.Descriptor instead.
 func (*SplitRegion) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{49}
+	return file_pdpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SplitRegion) GetPolicy() CheckPolicy {
@@ -3406,7 +3507,7 @@ type AskSplitRequest struct {
 
 func (x *AskSplitRequest) Reset() {
 	*x = AskSplitRequest{}
-	mi := &file_pdpb_proto_msgTypes[50]
+	mi := &file_pdpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3418,7 +3519,7 @@ func (x *AskSplitRequest) String() string {
 func (*AskSplitRequest) ProtoMessage() {}
 
 func (x *AskSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[50]
+	mi := &file_pdpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3431,7 +3532,7 @@ func (x *AskSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskSplitRequest.ProtoReflect.Descriptor instead.
 func (*AskSplitRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{50}
+	return file_pdpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AskSplitRequest) GetHeader() *RequestHeader {
@@ -3463,7 +3564,7 @@ type AskSplitResponse struct {
 
 func (x *AskSplitResponse) Reset() {
 	*x = AskSplitResponse{}
-	mi := &file_pdpb_proto_msgTypes[51]
+	mi := &file_pdpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3576,7 @@ func (x *AskSplitResponse) String() string {
 func (*AskSplitResponse) ProtoMessage() {}
 
 func (x *AskSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[51]
+	mi := &file_pdpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3589,7 @@ func (x *AskSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskSplitResponse.ProtoReflect.Descriptor instead.
 func (*AskSplitResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{51}
+	return file_pdpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AskSplitResponse) GetHeader() *ResponseHeader {
@@ -3527,7 +3628,7 @@ type ReportSplitRequest struct {
 
 func (x *ReportSplitRequest) Reset() {
 	*x = ReportSplitRequest{}
-	mi := &file_pdpb_proto_msgTypes[52]
+	mi := &file_pdpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3640,7 @@ func (x *ReportSplitRequest) String() string {
 func (*ReportSplitRequest) ProtoMessage() {}
 
 func (x *ReportSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[52]
+	mi := &file_pdpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3653,7 @@ func (x *ReportSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSplitRequest.ProtoReflect.Descriptor instead.
 func (*ReportSplitRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{52}
+	return file_pdpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportSplitRequest) GetHeader() *RequestHeader {
@@ -3587,7 +3688,7 @@ type ReportSplitResponse struct {
 
 func (x *ReportSplitResponse) Reset() {
 	*x = ReportSplitResponse{}
-	mi := &file_pdpb_proto_msgTypes[53]
+	mi := &file_pdpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3700,7 @@ func (x *ReportSplitResponse) String() string {
 func (*ReportSplitResponse) ProtoMessage() {}
 
 func (x *ReportSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[53]
+	mi := &file_pdpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3713,7 @@ func (x *ReportSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSplitResponse.ProtoReflect.Descriptor instead.
 func (*ReportSplitResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{53}
+	return file_pdpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReportSplitResponse) GetHeader() *ResponseHeader {
@@ -3637,7 +3738,7 @@ type AskBatchSplitRequest struct {
 
 func (x *AskBatchSplitRequest) Reset() {
 	*x = AskBatchSplitRequest{}
-	mi := &file_pdpb_proto_msgTypes[54]
+	mi := &file_pdpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3750,7 @@ func (x *AskBatchSplitRequest) String() string {
 func (*AskBatchSplitRequest) ProtoMessage() {}
 
 func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[54]
+	mi := &file_pdpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3763,7 @@ func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitRequest.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{54}
+	return file_pdpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AskBatchSplitRequest) GetHeader() *RequestHeader {
@@ -3699,7 +3800,7 @@ type SplitID struct {
 
 func (x *SplitID) Reset() {
 	*x = SplitID{}
-	mi := &file_pdpb_proto_msgTypes[55]
+	mi := &file_pdpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3711,7 +3812,7 @@ func (x *SplitID) String() string {
 func (*SplitID) ProtoMessage() {}
 
 func (x *SplitID) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[55]
+	mi := &file_pdpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3724,7 +3825,7 @@ func (x *SplitID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitID.ProtoReflect.Descriptor instead.
 func (*SplitID) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{55}
+	return file_pdpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SplitID) GetNewRegionId() uint64 {
@@ -3754,7 +3855,7 @@ type AskBatchSplitResponse struct {
 
 func (x *AskBatchSplitResponse) Reset() {
 	*x = AskBatchSplitResponse{}
-	mi := &file_pdpb_proto_msgTypes[56]
+	mi := &file_pdpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3766,7 +3867,7 @@ func (x *AskBatchSplitResponse) String() string {
 func (*AskBatchSplitResponse) ProtoMessage() {}
 
 func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[56]
+	mi := &file_pdpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3779,7 +3880,7 @@ func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitResponse.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{56}
+	return file_pdpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AskBatchSplitResponse) GetHeader() *ResponseHeader {
@@ -3809,7 +3910,7 @@ type ReportBatchSplitRequest struct {
 
 func (x *ReportBatchSplitRequest) Reset() {
 	*x = ReportBatchSplitRequest{}
-	mi := &file_pdpb_proto_msgTypes[57]
+	mi := &file_pdpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +3922,7 @@ func (x *ReportBatchSplitRequest) String() string {
 func (*ReportBatchSplitRequest) ProtoMessage() {}
 
 func (x *ReportBatchSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[57]
+	mi := &file_pdpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +3935,7 @@ func (x *ReportBatchSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBatchSplitRequest.ProtoReflect.Descriptor instead.
 func (*ReportBatchSplitRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{57}
+	return file_pdpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReportBatchSplitRequest) GetHeader() *RequestHeader {
@@ -3862,7 +3963,7 @@ type ReportBatchSplitResponse struct {
 
 func (x *ReportBatchSplitResponse) Reset() {
 	*x = ReportBatchSplitResponse{}
-	mi := &file_pdpb_proto_msgTypes[58]
+	mi := &file_pdpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3874,7 +3975,7 @@ func (x *ReportBatchSplitResponse) String() string {
 func (*ReportBatchSplitResponse) ProtoMessage() {}
 
 func (x *ReportBatchSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[58]
+	mi := &file_pdpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3887,7 +3988,7 @@ func (x *ReportBatchSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBatchSplitResponse.ProtoReflect.Descriptor instead.
 func (*ReportBatchSplitResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{58}
+	return file_pdpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReportBatchSplitResponse) GetHeader() *ResponseHeader {
@@ -3912,7 +4013,7 @@ type SplitRegionsRequest struct {
 
 func (x *SplitRegionsRequest) Reset() {
 	*x = SplitRegionsRequest{}
-	mi := &file_pdpb_proto_msgTypes[59]
+	mi := &file_pdpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4025,7 @@ func (x *SplitRegionsRequest) String() string {
 func (*SplitRegionsRequest) ProtoMessage() {}
 
 func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[59]
+	mi := &file_pdpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4038,7 @@ func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{59}
+	return file_pdpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SplitRegionsRequest) GetHeader() *RequestHeader {
@@ -3976,7 +4077,7 @@ type SplitRegionsResponse struct {
 
 func (x *SplitRegionsResponse) Reset() {
 	*x = SplitRegionsResponse{}
-	mi := &file_pdpb_proto_msgTypes[60]
+	mi := &file_pdpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4089,7 @@ func (x *SplitRegionsResponse) String() string {
 func (*SplitRegionsResponse) ProtoMessage() {}
 
 func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[60]
+	mi := &file_pdpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4102,7 @@ func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{60}
+	return file_pdpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SplitRegionsResponse) GetHeader() *ResponseHeader {
@@ -4048,7 +4149,7 @@ type ScatterRegionRequest struct {
 
 func (x *ScatterRegionRequest) Reset() {
 	*x = ScatterRegionRequest{}
-	mi := &file_pdpb_proto_msgTypes[61]
+	mi := &file_pdpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +4161,7 @@ func (x *ScatterRegionRequest) String() string {
 func (*ScatterRegionRequest) ProtoMessage() {}
 
 func (x *ScatterRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[61]
+	mi := &file_pdpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +4174,7 @@ func (x *ScatterRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScatterRegionRequest.ProtoReflect.Descriptor instead.
 func (*ScatterRegionRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{61}
+	return file_pdpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ScatterRegionRequest) GetHeader() *RequestHeader {
@@ -4138,7 +4239,7 @@ type ScatterRegionResponse struct {
 
 func (x *ScatterRegionResponse) Reset() {
 	*x = ScatterRegionResponse{}
-	mi := &file_pdpb_proto_msgTypes[62]
+	mi := &file_pdpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4150,7 +4251,7 @@ func (x *ScatterRegionResponse) String() string {
 func (*ScatterRegionResponse) ProtoMessage() {}
 
 func (x *ScatterRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[62]
+	mi := &file_pdpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4163,7 +4264,7 @@ func (x *ScatterRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScatterRegionResponse.ProtoReflect.Descriptor instead.
 func (*ScatterRegionResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{62}
+	return file_pdpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ScatterRegionResponse) GetHeader() *ResponseHeader {
@@ -4193,7 +4294,7 @@ type GetOperatorRequest struct {
 
 func (x *GetOperatorRequest) Reset() {
 	*x = GetOperatorRequest{}
-	mi := &file_pdpb_proto_msgTypes[63]
+	mi := &file_pdpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4205,7 +4306,7 @@ func (x *GetOperatorRequest) String() string {
 func (*GetOperatorRequest) ProtoMessage() {}
 
 func (x *GetOperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[63]
+	mi := &file_pdpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4218,7 +4319,7 @@ func (x *GetOperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperatorRequest.ProtoReflect.Descriptor instead.
 func (*GetOperatorRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{63}
+	return file_pdpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetOperatorRequest) GetHeader() *RequestHeader {
@@ -4254,7 +4355,7 @@ type GetOperatorResponse struct {
 
 func (x *GetOperatorResponse) Reset() {
 	*x = GetOperatorResponse{}
-	mi := &file_pdpb_proto_msgTypes[64]
+	mi := &file_pdpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4367,7 @@ func (x *GetOperatorResponse) String() string {
 func (*GetOperatorResponse) ProtoMessage() {}
 
 func (x *GetOperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[64]
+	mi := &file_pdpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4380,7 @@ func (x *GetOperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperatorResponse.ProtoReflect.Descriptor instead.
 func (*GetOperatorResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{64}
+	return file_pdpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetOperatorResponse) GetHeader() *ResponseHeader {
@@ -4328,7 +4429,7 @@ type LoadGlobalConfigRequest struct {
 
 func (x *LoadGlobalConfigRequest) Reset() {
 	*x = LoadGlobalConfigRequest{}
-	mi := &file_pdpb_proto_msgTypes[65]
+	mi := &file_pdpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4340,7 +4441,7 @@ func (x *LoadGlobalConfigRequest) String() string {
 func (*LoadGlobalConfigRequest) ProtoMessage() {}
 
 func (x *LoadGlobalConfigRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[65]
+	mi := &file_pdpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4353,7 +4454,7 @@ func (x *LoadGlobalConfigRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadGlobalConfigRequest.ProtoReflect.Descriptor instead.
 func (*LoadGlobalConfigRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{65}
+	return file_pdpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LoadGlobalConfigRequest) GetNames() []string {
@@ -4374,7 +4475,7 @@ type LoadGlobalConfigResponse struct {
 
 func (x *LoadGlobalConfigResponse) Reset() {
 	*x = LoadGlobalConfigResponse{}
-	mi := &file_pdpb_proto_msgTypes[66]
+	mi := &file_pdpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4487,7 @@ func (x *LoadGlobalConfigResponse) String() string {
 func (*LoadGlobalConfigResponse) ProtoMessage() {}
 
 func (x *LoadGlobalConfigResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[66]
+	mi := &file_pdpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4500,7 @@ func (x *LoadGlobalConfigResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadGlobalConfigResponse.ProtoReflect.Descriptor instead.
 func (*LoadGlobalConfigResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{66}
+	return file_pdpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *LoadGlobalConfigResponse) GetItems() []*GlobalConfigItem {
@@ -4424,7 +4525,7 @@ type GlobalConfigItem struct {
 
 func (x *GlobalConfigItem) Reset() {
 	*x = GlobalConfigItem{}
-	mi := &file_pdpb_proto_msgTypes[67]
+	mi := &file_pdpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +4537,7 @@ func (x *GlobalConfigItem) String() string {
 func (*GlobalConfigItem) ProtoMessage() {}
 
 func (x *GlobalConfigItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[67]
+	mi := &file_pdpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +4550,7 @@ func (x *GlobalConfigItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalConfigItem.ProtoReflect.Descriptor instead.
 func (*GlobalConfigItem) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{67}
+	return file_pdpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GlobalConfigItem) GetName() string {
@@ -4484,7 +4585,7 @@ type GetGCSafePointRequest struct {
 
 func (x *GetGCSafePointRequest) Reset() {
 	*x = GetGCSafePointRequest{}
-	mi := &file_pdpb_proto_msgTypes[68]
+	mi := &file_pdpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4496,7 +4597,7 @@ func (x *GetGCSafePointRequest) String() string {
 func (*GetGCSafePointRequest) ProtoMessage() {}
 
 func (x *GetGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[68]
+	mi := &file_pdpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4509,7 +4610,7 @@ func (x *GetGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*GetGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{68}
+	return file_pdpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetGCSafePointRequest) GetHeader() *RequestHeader {
@@ -4532,7 +4633,7 @@ type GetGCSafePointResponse struct {
 
 func (x *GetGCSafePointResponse) Reset() {
 	*x = GetGCSafePointResponse{}
-	mi := &file_pdpb_proto_msgTypes[69]
+	mi := &file_pdpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4544,7 +4645,7 @@ func (x *GetGCSafePointResponse) String() string {
 func (*GetGCSafePointResponse) ProtoMessage() {}
 
 func (x *GetGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[69]
+	mi := &file_pdpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4557,7 +4658,7 @@ func (x *GetGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*GetGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{69}
+	return file_pdpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *GetGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -4587,7 +4688,7 @@ type UpdateGCSafePointRequest struct {
 
 func (x *UpdateGCSafePointRequest) Reset() {
 	*x = UpdateGCSafePointRequest{}
-	mi := &file_pdpb_proto_msgTypes[70]
+	mi := &file_pdpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4700,7 @@ func (x *UpdateGCSafePointRequest) String() string {
 func (*UpdateGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[70]
+	mi := &file_pdpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4713,7 @@ func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{70}
+	return file_pdpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UpdateGCSafePointRequest) GetHeader() *RequestHeader {
@@ -4642,7 +4743,7 @@ type UpdateGCSafePointResponse struct {
 
 func (x *UpdateGCSafePointResponse) Reset() {
 	*x = UpdateGCSafePointResponse{}
-	mi := &file_pdpb_proto_msgTypes[71]
+	mi := &file_pdpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +4755,7 @@ func (x *UpdateGCSafePointResponse) String() string {
 func (*UpdateGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[71]
+	mi := &file_pdpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +4768,7 @@ func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{71}
+	return file_pdpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *UpdateGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -4701,7 +4802,7 @@ type UpdateServiceGCSafePointRequest struct {
 
 func (x *UpdateServiceGCSafePointRequest) Reset() {
 	*x = UpdateServiceGCSafePointRequest{}
-	mi := &file_pdpb_proto_msgTypes[72]
+	mi := &file_pdpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4713,7 +4814,7 @@ func (x *UpdateServiceGCSafePointRequest) String() string {
 func (*UpdateServiceGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[72]
+	mi := &file_pdpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4726,7 +4827,7 @@ func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{72}
+	return file_pdpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UpdateServiceGCSafePointRequest) GetHeader() *RequestHeader {
@@ -4775,7 +4876,7 @@ type UpdateServiceGCSafePointResponse struct {
 
 func (x *UpdateServiceGCSafePointResponse) Reset() {
 	*x = UpdateServiceGCSafePointResponse{}
-	mi := &file_pdpb_proto_msgTypes[73]
+	mi := &file_pdpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4787,7 +4888,7 @@ func (x *UpdateServiceGCSafePointResponse) String() string {
 func (*UpdateServiceGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pdpb_proto_msgTypes[73]
+	mi := &file_pdpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4800,7 +4901,7 @@ func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_pdpb_proto_rawDescGZIP(), []int{73}
+	return file_pdpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UpdateServiceGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -4878,7 +4979,12 @@ const file_pdpb_proto_rawDesc = "" +
 	"\vTsoResponse\x12,\n" +
 	"\x06header\x18\x01 \x01(\v2\x14.pdpb.ResponseHeaderR\x06header\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12-\n" +
-	"\ttimestamp\x18\x03 \x01(\v2\x0f.pdpb.TimestampR\ttimestamp\">\n" +
+	"\ttimestamp\x18\x03 \x01(\v2\x0f.pdpb.TimestampR\ttimestamp\"J\n" +
+	"\x1bGetExternalTimestampRequest\x12+\n" +
+	"\x06header\x18\x01 \x01(\v2\x13.pdpb.RequestHeaderR\x06header\"j\n" +
+	"\x1cGetExternalTimestampResponse\x12,\n" +
+	"\x06header\x18\x01 \x01(\v2\x14.pdpb.ResponseHeaderR\x06header\x12\x1c\n" +
+	"\ttimestamp\x18\x02 \x01(\x04R\ttimestamp\">\n" +
 	"\x0fGetMinTSRequest\x12+\n" +
 	"\x06header\x18\x01 \x01(\v2\x13.pdpb.RequestHeaderR\x06header\"o\n" +
 	"\x10GetMinTSResponse\x12,\n" +
@@ -5174,7 +5280,7 @@ const file_pdpb_proto_rawDesc = "" +
 	"\n" +
 	"\x06CANCEL\x10\x02\x12\v\n" +
 	"\aREPLACE\x10\x03\x12\v\n" +
-	"\aRUNNING\x10\x042\xf3\x10\n" +
+	"\aRUNNING\x10\x042\xd2\x11\n" +
 	"\x02PD\x12?\n" +
 	"\n" +
 	"GetMembers\x12\x17.pdpb.GetMembersRequest\x1a\x18.pdpb.GetMembersResponse\x12K\n" +
@@ -5206,7 +5312,8 @@ const file_pdpb_proto_rawDesc = "" +
 	"\x0eGetGCSafePoint\x12\x1b.pdpb.GetGCSafePointRequest\x1a\x1c.pdpb.GetGCSafePointResponse\x12T\n" +
 	"\x11UpdateGCSafePoint\x12\x1e.pdpb.UpdateGCSafePointRequest\x1a\x1f.pdpb.UpdateGCSafePointResponse\x12i\n" +
 	"\x18UpdateServiceGCSafePoint\x12%.pdpb.UpdateServiceGCSafePointRequest\x1a&.pdpb.UpdateServiceGCSafePointResponse\x129\n" +
-	"\bGetMinTS\x12\x15.pdpb.GetMinTSRequest\x1a\x16.pdpb.GetMinTSResponseB\x13Z\x11tinykv/proto/pdpbb\x06proto3"
+	"\bGetMinTS\x12\x15.pdpb.GetMinTSRequest\x1a\x16.pdpb.GetMinTSResponse\x12]\n" +
+	"\x14GetExternalTimestamp\x12!.pdpb.GetExternalTimestampRequest\x1a\".pdpb.GetExternalTimestampResponseB\x13Z\x11tinykv/proto/pdpbb\x06proto3"
 
 var (
 	file_pdpb_proto_rawDescOnce sync.Once
@@ -5221,7 +5328,7 @@ func file_pdpb_proto_rawDescGZIP() []byte {
 }
 
 var file_pdpb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_pdpb_proto_goTypes = []any{
 	(ErrorType)(0),                           // 0: pdpb.ErrorType
 	(ServiceMode)(0),                         // 1: pdpb.ServiceMode
@@ -5238,75 +5345,77 @@ var file_pdpb_proto_goTypes = []any{
 	(*Timestamp)(nil),                        // 12: pdpb.Timestamp
 	(*TsoRequest)(nil),                       // 13: pdpb.TsoRequest
 	(*TsoResponse)(nil),                      // 14: pdpb.TsoResponse
-	(*GetMinTSRequest)(nil),                  // 15: pdpb.GetMinTSRequest
-	(*GetMinTSResponse)(nil),                 // 16: pdpb.GetMinTSResponse
-	(*BootstrapRequest)(nil),                 // 17: pdpb.BootstrapRequest
-	(*BootstrapResponse)(nil),                // 18: pdpb.BootstrapResponse
-	(*IsBootstrappedRequest)(nil),            // 19: pdpb.IsBootstrappedRequest
-	(*IsBootstrappedResponse)(nil),           // 20: pdpb.IsBootstrappedResponse
-	(*AllocIDRequest)(nil),                   // 21: pdpb.AllocIDRequest
-	(*AllocIDResponse)(nil),                  // 22: pdpb.AllocIDResponse
-	(*GetClusterConfigRequest)(nil),          // 23: pdpb.GetClusterConfigRequest
-	(*GetClusterConfigResponse)(nil),         // 24: pdpb.GetClusterConfigResponse
-	(*PutClusterConfigRequest)(nil),          // 25: pdpb.PutClusterConfigRequest
-	(*PutClusterConfigResponse)(nil),         // 26: pdpb.PutClusterConfigResponse
-	(*GetStoreRequest)(nil),                  // 27: pdpb.GetStoreRequest
-	(*GetStoreResponse)(nil),                 // 28: pdpb.GetStoreResponse
-	(*PutStoreRequest)(nil),                  // 29: pdpb.PutStoreRequest
-	(*PutStoreResponse)(nil),                 // 30: pdpb.PutStoreResponse
-	(*GetAllStoresRequest)(nil),              // 31: pdpb.GetAllStoresRequest
-	(*GetAllStoresResponse)(nil),             // 32: pdpb.GetAllStoresResponse
-	(*TimeInterval)(nil),                     // 33: pdpb.TimeInterval
-	(*StoreStats)(nil),                       // 34: pdpb.StoreStats
-	(*StoreHeartbeatRequest)(nil),            // 35: pdpb.StoreHeartbeatRequest
-	(*StoreHeartbeatResponse)(nil),           // 36: pdpb.StoreHeartbeatResponse
-	(*GetRegionRequest)(nil),                 // 37: pdpb.GetRegionRequest
-	(*GetRegionByIDRequest)(nil),             // 38: pdpb.GetRegionByIDRequest
-	(*GetRegionResponse)(nil),                // 39: pdpb.GetRegionResponse
-	(*PeerStats)(nil),                        // 40: pdpb.PeerStats
-	(*KeyRange)(nil),                         // 41: pdpb.KeyRange
-	(*Region)(nil),                           // 42: pdpb.Region
-	(*ScanRegionsRequest)(nil),               // 43: pdpb.ScanRegionsRequest
-	(*ScanRegionsResponse)(nil),              // 44: pdpb.ScanRegionsResponse
-	(*BatchScanRegionsRequest)(nil),          // 45: pdpb.BatchScanRegionsRequest
-	(*BatchScanRegionsResponse)(nil),         // 46: pdpb.BatchScanRegionsResponse
-	(*RegionHeartbeatRequest)(nil),           // 47: pdpb.RegionHeartbeatRequest
-	(*RegionHeartbeatResponse)(nil),          // 48: pdpb.RegionHeartbeatResponse
-	(*ChangePeer)(nil),                       // 49: pdpb.ChangePeer
-	(*ChangePeerV2)(nil),                     // 50: pdpb.ChangePeerV2
-	(*TransferLeader)(nil),                   // 51: pdpb.TransferLeader
-	(*Merge)(nil),                            // 52: pdpb.Merge
-	(*SplitRegion)(nil),                      // 53: pdpb.SplitRegion
-	(*AskSplitRequest)(nil),                  // 54: pdpb.AskSplitRequest
-	(*AskSplitResponse)(nil),                 // 55: pdpb.AskSplitResponse
-	(*ReportSplitRequest)(nil),               // 56: pdpb.ReportSplitRequest
-	(*ReportSplitResponse)(nil),              // 57: pdpb.ReportSplitResponse
-	(*AskBatchSplitRequest)(nil),             // 58: pdpb.AskBatchSplitRequest
-	(*SplitID)(nil),                          // 59: pdpb.SplitID
-	(*AskBatchSplitResponse)(nil),            // 60: pdpb.AskBatchSplitResponse
-	(*ReportBatchSplitRequest)(nil),          // 61: pdpb.ReportBatchSplitRequest
-	(*ReportBatchSplitResponse)(nil),         // 62: pdpb.ReportBatchSplitResponse
-	(*SplitRegionsRequest)(nil),              // 63: pdpb.SplitRegionsRequest
-	(*SplitRegionsResponse)(nil),             // 64: pdpb.SplitRegionsResponse
-	(*ScatterRegionRequest)(nil),             // 65: pdpb.ScatterRegionRequest
-	(*ScatterRegionResponse)(nil),            // 66: pdpb.ScatterRegionResponse
-	(*GetOperatorRequest)(nil),               // 67: pdpb.GetOperatorRequest
-	(*GetOperatorResponse)(nil),              // 68: pdpb.GetOperatorResponse
-	(*LoadGlobalConfigRequest)(nil),          // 69: pdpb.LoadGlobalConfigRequest
-	(*LoadGlobalConfigResponse)(nil),         // 70: pdpb.LoadGlobalConfigResponse
-	(*GlobalConfigItem)(nil),                 // 71: pdpb.GlobalConfigItem
-	(*GetGCSafePointRequest)(nil),            // 72: pdpb.GetGCSafePointRequest
-	(*GetGCSafePointResponse)(nil),           // 73: pdpb.GetGCSafePointResponse
-	(*UpdateGCSafePointRequest)(nil),         // 74: pdpb.UpdateGCSafePointRequest
-	(*UpdateGCSafePointResponse)(nil),        // 75: pdpb.UpdateGCSafePointResponse
-	(*UpdateServiceGCSafePointRequest)(nil),  // 76: pdpb.UpdateServiceGCSafePointRequest
-	(*UpdateServiceGCSafePointResponse)(nil), // 77: pdpb.UpdateServiceGCSafePointResponse
-	(*metapb.Store)(nil),                     // 78: metapb.Store
-	(*metapb.Region)(nil),                    // 79: metapb.Region
-	(*metapb.Cluster)(nil),                   // 80: metapb.Cluster
-	(*metapb.Peer)(nil),                      // 81: metapb.Peer
-	(*metapb.RegionEpoch)(nil),               // 82: metapb.RegionEpoch
-	(eraftpb.ConfChangeType)(0),              // 83: eraftpb.ConfChangeType
+	(*GetExternalTimestampRequest)(nil),      // 15: pdpb.GetExternalTimestampRequest
+	(*GetExternalTimestampResponse)(nil),     // 16: pdpb.GetExternalTimestampResponse
+	(*GetMinTSRequest)(nil),                  // 17: pdpb.GetMinTSRequest
+	(*GetMinTSResponse)(nil),                 // 18: pdpb.GetMinTSResponse
+	(*BootstrapRequest)(nil),                 // 19: pdpb.BootstrapRequest
+	(*BootstrapResponse)(nil),                // 20: pdpb.BootstrapResponse
+	(*IsBootstrappedRequest)(nil),            // 21: pdpb.IsBootstrappedRequest
+	(*IsBootstrappedResponse)(nil),           // 22: pdpb.IsBootstrappedResponse
+	(*AllocIDRequest)(nil),                   // 23: pdpb.AllocIDRequest
+	(*AllocIDResponse)(nil),                  // 24: pdpb.AllocIDResponse
+	(*GetClusterConfigRequest)(nil),          // 25: pdpb.GetClusterConfigRequest
+	(*GetClusterConfigResponse)(nil),         // 26: pdpb.GetClusterConfigResponse
+	(*PutClusterConfigRequest)(nil),          // 27: pdpb.PutClusterConfigRequest
+	(*PutClusterConfigResponse)(nil),         // 28: pdpb.PutClusterConfigResponse
+	(*GetStoreRequest)(nil),                  // 29: pdpb.GetStoreRequest
+	(*GetStoreResponse)(nil),                 // 30: pdpb.GetStoreResponse
+	(*PutStoreRequest)(nil),                  // 31: pdpb.PutStoreRequest
+	(*PutStoreResponse)(nil),                 // 32: pdpb.PutStoreResponse
+	(*GetAllStoresRequest)(nil),              // 33: pdpb.GetAllStoresRequest
+	(*GetAllStoresResponse)(nil),             // 34: pdpb.GetAllStoresResponse
+	(*TimeInterval)(nil),                     // 35: pdpb.TimeInterval
+	(*StoreStats)(nil),                       // 36: pdpb.StoreStats
+	(*StoreHeartbeatRequest)(nil),            // 37: pdpb.StoreHeartbeatRequest
+	(*StoreHeartbeatResponse)(nil),           // 38: pdpb.StoreHeartbeatResponse
+	(*GetRegionRequest)(nil),                 // 39: pdpb.GetRegionRequest
+	(*GetRegionByIDRequest)(nil),             // 40: pdpb.GetRegionByIDRequest
+	(*GetRegionResponse)(nil),                // 41: pdpb.GetRegionResponse
+	(*PeerStats)(nil),                        // 42: pdpb.PeerStats
+	(*KeyRange)(nil),                         // 43: pdpb.KeyRange
+	(*Region)(nil),                           // 44: pdpb.Region
+	(*ScanRegionsRequest)(nil),               // 45: pdpb.ScanRegionsRequest
+	(*ScanRegionsResponse)(nil),              // 46: pdpb.ScanRegionsResponse
+	(*BatchScanRegionsRequest)(nil),          // 47: pdpb.BatchScanRegionsRequest
+	(*BatchScanRegionsResponse)(nil),         // 48: pdpb.BatchScanRegionsResponse
+	(*RegionHeartbeatRequest)(nil),           // 49: pdpb.RegionHeartbeatRequest
+	(*RegionHeartbeatResponse)(nil),          // 50: pdpb.RegionHeartbeatResponse
+	(*ChangePeer)(nil),                       // 51: pdpb.ChangePeer
+	(*ChangePeerV2)(nil),                     // 52: pdpb.ChangePeerV2
+	(*TransferLeader)(nil),                   // 53: pdpb.TransferLeader
+	(*Merge)(nil),                            // 54: pdpb.Merge
+	(*SplitRegion)(nil),                      // 55: pdpb.SplitRegion
+	(*AskSplitRequest)(nil),                  // 56: pdpb.AskSplitRequest
+	(*AskSplitResponse)(nil),                 // 57: pdpb.AskSplitResponse
+	(*ReportSplitRequest)(nil),               // 58: pdpb.ReportSplitRequest
+	(*ReportSplitResponse)(nil),              // 59: pdpb.ReportSplitResponse
+	(*AskBatchSplitRequest)(nil),             // 60: pdpb.AskBatchSplitRequest
+	(*SplitID)(nil),                          // 61: pdpb.SplitID
+	(*AskBatchSplitResponse)(nil),            // 62: pdpb.AskBatchSplitResponse
+	(*ReportBatchSplitRequest)(nil),          // 63: pdpb.ReportBatchSplitRequest
+	(*ReportBatchSplitResponse)(nil),         // 64: pdpb.ReportBatchSplitResponse
+	(*SplitRegionsRequest)(nil),              // 65: pdpb.SplitRegionsRequest
+	(*SplitRegionsResponse)(nil),             // 66: pdpb.SplitRegionsResponse
+	(*ScatterRegionRequest)(nil),             // 67: pdpb.ScatterRegionRequest
+	(*ScatterRegionResponse)(nil),            // 68: pdpb.ScatterRegionResponse
+	(*GetOperatorRequest)(nil),               // 69: pdpb.GetOperatorRequest
+	(*GetOperatorResponse)(nil),              // 70: pdpb.GetOperatorResponse
+	(*LoadGlobalConfigRequest)(nil),          // 71: pdpb.LoadGlobalConfigRequest
+	(*LoadGlobalConfigResponse)(nil),         // 72: pdpb.LoadGlobalConfigResponse
+	(*GlobalConfigItem)(nil),                 // 73: pdpb.GlobalConfigItem
+	(*GetGCSafePointRequest)(nil),            // 74: pdpb.GetGCSafePointRequest
+	(*GetGCSafePointResponse)(nil),           // 75: pdpb.GetGCSafePointResponse
+	(*UpdateGCSafePointRequest)(nil),         // 76: pdpb.UpdateGCSafePointRequest
+	(*UpdateGCSafePointResponse)(nil),        // 77: pdpb.UpdateGCSafePointResponse
+	(*UpdateServiceGCSafePointRequest)(nil),  // 78: pdpb.UpdateServiceGCSafePointRequest
+	(*UpdateServiceGCSafePointResponse)(nil), // 79: pdpb.UpdateServiceGCSafePointResponse
+	(*metapb.Store)(nil),                     // 80: metapb.Store
+	(*metapb.Region)(nil),                    // 81: metapb.Region
+	(*metapb.Cluster)(nil),                   // 82: metapb.Cluster
+	(*metapb.Peer)(nil),                      // 83: metapb.Peer
+	(*metapb.RegionEpoch)(nil),               // 84: metapb.RegionEpoch
+	(eraftpb.ConfChangeType)(0),              // 85: eraftpb.ConfChangeType
 }
 var file_pdpb_proto_depIdxs = []int32{
 	6,   // 0: pdpb.ResponseHeader.error:type_name -> pdpb.Error
@@ -5322,175 +5431,179 @@ var file_pdpb_proto_depIdxs = []int32{
 	4,   // 10: pdpb.TsoRequest.header:type_name -> pdpb.RequestHeader
 	5,   // 11: pdpb.TsoResponse.header:type_name -> pdpb.ResponseHeader
 	12,  // 12: pdpb.TsoResponse.timestamp:type_name -> pdpb.Timestamp
-	4,   // 13: pdpb.GetMinTSRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 14: pdpb.GetMinTSResponse.header:type_name -> pdpb.ResponseHeader
-	12,  // 15: pdpb.GetMinTSResponse.timestamp:type_name -> pdpb.Timestamp
-	4,   // 16: pdpb.BootstrapRequest.header:type_name -> pdpb.RequestHeader
-	78,  // 17: pdpb.BootstrapRequest.store:type_name -> metapb.Store
-	79,  // 18: pdpb.BootstrapRequest.region:type_name -> metapb.Region
-	5,   // 19: pdpb.BootstrapResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 20: pdpb.IsBootstrappedRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 21: pdpb.IsBootstrappedResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 22: pdpb.AllocIDRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 23: pdpb.AllocIDResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 24: pdpb.GetClusterConfigRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 25: pdpb.GetClusterConfigResponse.header:type_name -> pdpb.ResponseHeader
-	80,  // 26: pdpb.GetClusterConfigResponse.cluster:type_name -> metapb.Cluster
-	4,   // 27: pdpb.PutClusterConfigRequest.header:type_name -> pdpb.RequestHeader
-	80,  // 28: pdpb.PutClusterConfigRequest.cluster:type_name -> metapb.Cluster
-	5,   // 29: pdpb.PutClusterConfigResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 30: pdpb.GetStoreRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 31: pdpb.GetStoreResponse.header:type_name -> pdpb.ResponseHeader
-	78,  // 32: pdpb.GetStoreResponse.store:type_name -> metapb.Store
-	34,  // 33: pdpb.GetStoreResponse.stats:type_name -> pdpb.StoreStats
-	4,   // 34: pdpb.PutStoreRequest.header:type_name -> pdpb.RequestHeader
-	78,  // 35: pdpb.PutStoreRequest.store:type_name -> metapb.Store
-	5,   // 36: pdpb.PutStoreResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 37: pdpb.GetAllStoresRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 38: pdpb.GetAllStoresResponse.header:type_name -> pdpb.ResponseHeader
-	78,  // 39: pdpb.GetAllStoresResponse.stores:type_name -> metapb.Store
-	33,  // 40: pdpb.StoreStats.interval:type_name -> pdpb.TimeInterval
-	4,   // 41: pdpb.StoreHeartbeatRequest.header:type_name -> pdpb.RequestHeader
-	34,  // 42: pdpb.StoreHeartbeatRequest.stats:type_name -> pdpb.StoreStats
-	5,   // 43: pdpb.StoreHeartbeatResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 44: pdpb.GetRegionRequest.header:type_name -> pdpb.RequestHeader
-	4,   // 45: pdpb.GetRegionByIDRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 46: pdpb.GetRegionResponse.header:type_name -> pdpb.ResponseHeader
-	79,  // 47: pdpb.GetRegionResponse.region:type_name -> metapb.Region
-	81,  // 48: pdpb.GetRegionResponse.leader:type_name -> metapb.Peer
-	40,  // 49: pdpb.GetRegionResponse.down_peers:type_name -> pdpb.PeerStats
-	81,  // 50: pdpb.GetRegionResponse.pending_peers:type_name -> metapb.Peer
-	81,  // 51: pdpb.PeerStats.peer:type_name -> metapb.Peer
-	79,  // 52: pdpb.Region.region:type_name -> metapb.Region
-	81,  // 53: pdpb.Region.leader:type_name -> metapb.Peer
-	40,  // 54: pdpb.Region.down_peers:type_name -> pdpb.PeerStats
-	81,  // 55: pdpb.Region.pending_peers:type_name -> metapb.Peer
-	4,   // 56: pdpb.ScanRegionsRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 57: pdpb.ScanRegionsResponse.header:type_name -> pdpb.ResponseHeader
-	79,  // 58: pdpb.ScanRegionsResponse.region_metas:type_name -> metapb.Region
-	81,  // 59: pdpb.ScanRegionsResponse.leaders:type_name -> metapb.Peer
-	42,  // 60: pdpb.ScanRegionsResponse.regions:type_name -> pdpb.Region
-	4,   // 61: pdpb.BatchScanRegionsRequest.header:type_name -> pdpb.RequestHeader
-	41,  // 62: pdpb.BatchScanRegionsRequest.ranges:type_name -> pdpb.KeyRange
-	5,   // 63: pdpb.BatchScanRegionsResponse.header:type_name -> pdpb.ResponseHeader
-	42,  // 64: pdpb.BatchScanRegionsResponse.regions:type_name -> pdpb.Region
-	4,   // 65: pdpb.RegionHeartbeatRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 66: pdpb.RegionHeartbeatRequest.region:type_name -> metapb.Region
-	81,  // 67: pdpb.RegionHeartbeatRequest.leader:type_name -> metapb.Peer
-	40,  // 68: pdpb.RegionHeartbeatRequest.down_peers:type_name -> pdpb.PeerStats
-	81,  // 69: pdpb.RegionHeartbeatRequest.pending_peers:type_name -> metapb.Peer
-	33,  // 70: pdpb.RegionHeartbeatRequest.interval:type_name -> pdpb.TimeInterval
-	5,   // 71: pdpb.RegionHeartbeatResponse.header:type_name -> pdpb.ResponseHeader
-	49,  // 72: pdpb.RegionHeartbeatResponse.change_peer:type_name -> pdpb.ChangePeer
-	51,  // 73: pdpb.RegionHeartbeatResponse.transfer_leader:type_name -> pdpb.TransferLeader
-	82,  // 74: pdpb.RegionHeartbeatResponse.region_epoch:type_name -> metapb.RegionEpoch
-	81,  // 75: pdpb.RegionHeartbeatResponse.target_peer:type_name -> metapb.Peer
-	52,  // 76: pdpb.RegionHeartbeatResponse.merge:type_name -> pdpb.Merge
-	53,  // 77: pdpb.RegionHeartbeatResponse.split_region:type_name -> pdpb.SplitRegion
-	50,  // 78: pdpb.RegionHeartbeatResponse.change_peer_v2:type_name -> pdpb.ChangePeerV2
-	81,  // 79: pdpb.ChangePeer.peer:type_name -> metapb.Peer
-	83,  // 80: pdpb.ChangePeer.change_type:type_name -> eraftpb.ConfChangeType
-	49,  // 81: pdpb.ChangePeerV2.changes:type_name -> pdpb.ChangePeer
-	81,  // 82: pdpb.TransferLeader.peer:type_name -> metapb.Peer
-	81,  // 83: pdpb.TransferLeader.peers:type_name -> metapb.Peer
-	79,  // 84: pdpb.Merge.target:type_name -> metapb.Region
-	2,   // 85: pdpb.SplitRegion.policy:type_name -> pdpb.CheckPolicy
-	4,   // 86: pdpb.AskSplitRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 87: pdpb.AskSplitRequest.region:type_name -> metapb.Region
-	5,   // 88: pdpb.AskSplitResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 89: pdpb.ReportSplitRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 90: pdpb.ReportSplitRequest.left:type_name -> metapb.Region
-	79,  // 91: pdpb.ReportSplitRequest.right:type_name -> metapb.Region
-	5,   // 92: pdpb.ReportSplitResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 93: pdpb.AskBatchSplitRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 94: pdpb.AskBatchSplitRequest.region:type_name -> metapb.Region
-	5,   // 95: pdpb.AskBatchSplitResponse.header:type_name -> pdpb.ResponseHeader
-	59,  // 96: pdpb.AskBatchSplitResponse.ids:type_name -> pdpb.SplitID
-	4,   // 97: pdpb.ReportBatchSplitRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 98: pdpb.ReportBatchSplitRequest.regions:type_name -> metapb.Region
-	5,   // 99: pdpb.ReportBatchSplitResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 100: pdpb.SplitRegionsRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 101: pdpb.SplitRegionsResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 102: pdpb.ScatterRegionRequest.header:type_name -> pdpb.RequestHeader
-	79,  // 103: pdpb.ScatterRegionRequest.region:type_name -> metapb.Region
-	81,  // 104: pdpb.ScatterRegionRequest.leader:type_name -> metapb.Peer
-	5,   // 105: pdpb.ScatterRegionResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 106: pdpb.GetOperatorRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 107: pdpb.GetOperatorResponse.header:type_name -> pdpb.ResponseHeader
-	3,   // 108: pdpb.GetOperatorResponse.status:type_name -> pdpb.OperatorStatus
-	71,  // 109: pdpb.LoadGlobalConfigResponse.items:type_name -> pdpb.GlobalConfigItem
-	6,   // 110: pdpb.GlobalConfigItem.error:type_name -> pdpb.Error
-	4,   // 111: pdpb.GetGCSafePointRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 112: pdpb.GetGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 113: pdpb.UpdateGCSafePointRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 114: pdpb.UpdateGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
-	4,   // 115: pdpb.UpdateServiceGCSafePointRequest.header:type_name -> pdpb.RequestHeader
-	5,   // 116: pdpb.UpdateServiceGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
-	8,   // 117: pdpb.PD.GetMembers:input_type -> pdpb.GetMembersRequest
-	10,  // 118: pdpb.PD.GetClusterInfo:input_type -> pdpb.GetClusterInfoRequest
-	13,  // 119: pdpb.PD.Tso:input_type -> pdpb.TsoRequest
-	17,  // 120: pdpb.PD.Bootstrap:input_type -> pdpb.BootstrapRequest
-	19,  // 121: pdpb.PD.IsBootstrapped:input_type -> pdpb.IsBootstrappedRequest
-	21,  // 122: pdpb.PD.AllocID:input_type -> pdpb.AllocIDRequest
-	27,  // 123: pdpb.PD.GetStore:input_type -> pdpb.GetStoreRequest
-	29,  // 124: pdpb.PD.PutStore:input_type -> pdpb.PutStoreRequest
-	31,  // 125: pdpb.PD.GetAllStores:input_type -> pdpb.GetAllStoresRequest
-	35,  // 126: pdpb.PD.StoreHeartbeat:input_type -> pdpb.StoreHeartbeatRequest
-	47,  // 127: pdpb.PD.RegionHeartbeat:input_type -> pdpb.RegionHeartbeatRequest
-	37,  // 128: pdpb.PD.GetRegion:input_type -> pdpb.GetRegionRequest
-	37,  // 129: pdpb.PD.GetPrevRegion:input_type -> pdpb.GetRegionRequest
-	38,  // 130: pdpb.PD.GetRegionByID:input_type -> pdpb.GetRegionByIDRequest
-	43,  // 131: pdpb.PD.ScanRegions:input_type -> pdpb.ScanRegionsRequest
-	45,  // 132: pdpb.PD.BatchScanRegions:input_type -> pdpb.BatchScanRegionsRequest
-	54,  // 133: pdpb.PD.AskSplit:input_type -> pdpb.AskSplitRequest
-	56,  // 134: pdpb.PD.ReportSplit:input_type -> pdpb.ReportSplitRequest
-	58,  // 135: pdpb.PD.AskBatchSplit:input_type -> pdpb.AskBatchSplitRequest
-	61,  // 136: pdpb.PD.ReportBatchSplit:input_type -> pdpb.ReportBatchSplitRequest
-	65,  // 137: pdpb.PD.ScatterRegion:input_type -> pdpb.ScatterRegionRequest
-	67,  // 138: pdpb.PD.GetOperator:input_type -> pdpb.GetOperatorRequest
-	63,  // 139: pdpb.PD.SplitRegions:input_type -> pdpb.SplitRegionsRequest
-	23,  // 140: pdpb.PD.GetClusterConfig:input_type -> pdpb.GetClusterConfigRequest
-	25,  // 141: pdpb.PD.PutClusterConfig:input_type -> pdpb.PutClusterConfigRequest
-	69,  // 142: pdpb.PD.LoadGlobalConfig:input_type -> pdpb.LoadGlobalConfigRequest
-	72,  // 143: pdpb.PD.GetGCSafePoint:input_type -> pdpb.GetGCSafePointRequest
-	74,  // 144: pdpb.PD.UpdateGCSafePoint:input_type -> pdpb.UpdateGCSafePointRequest
-	76,  // 145: pdpb.PD.UpdateServiceGCSafePoint:input_type -> pdpb.UpdateServiceGCSafePointRequest
-	15,  // 146: pdpb.PD.GetMinTS:input_type -> pdpb.GetMinTSRequest
-	9,   // 147: pdpb.PD.GetMembers:output_type -> pdpb.GetMembersResponse
-	11,  // 148: pdpb.PD.GetClusterInfo:output_type -> pdpb.GetClusterInfoResponse
-	14,  // 149: pdpb.PD.Tso:output_type -> pdpb.TsoResponse
-	18,  // 150: pdpb.PD.Bootstrap:output_type -> pdpb.BootstrapResponse
-	20,  // 151: pdpb.PD.IsBootstrapped:output_type -> pdpb.IsBootstrappedResponse
-	22,  // 152: pdpb.PD.AllocID:output_type -> pdpb.AllocIDResponse
-	28,  // 153: pdpb.PD.GetStore:output_type -> pdpb.GetStoreResponse
-	30,  // 154: pdpb.PD.PutStore:output_type -> pdpb.PutStoreResponse
-	32,  // 155: pdpb.PD.GetAllStores:output_type -> pdpb.GetAllStoresResponse
-	36,  // 156: pdpb.PD.StoreHeartbeat:output_type -> pdpb.StoreHeartbeatResponse
-	48,  // 157: pdpb.PD.RegionHeartbeat:output_type -> pdpb.RegionHeartbeatResponse
-	39,  // 158: pdpb.PD.GetRegion:output_type -> pdpb.GetRegionResponse
-	39,  // 159: pdpb.PD.GetPrevRegion:output_type -> pdpb.GetRegionResponse
-	39,  // 160: pdpb.PD.GetRegionByID:output_type -> pdpb.GetRegionResponse
-	44,  // 161: pdpb.PD.ScanRegions:output_type -> pdpb.ScanRegionsResponse
-	46,  // 162: pdpb.PD.BatchScanRegions:output_type -> pdpb.BatchScanRegionsResponse
-	55,  // 163: pdpb.PD.AskSplit:output_type -> pdpb.AskSplitResponse
-	57,  // 164: pdpb.PD.ReportSplit:output_type -> pdpb.ReportSplitResponse
-	60,  // 165: pdpb.PD.AskBatchSplit:output_type -> pdpb.AskBatchSplitResponse
-	62,  // 166: pdpb.PD.ReportBatchSplit:output_type -> pdpb.ReportBatchSplitResponse
-	66,  // 167: pdpb.PD.ScatterRegion:output_type -> pdpb.ScatterRegionResponse
-	68,  // 168: pdpb.PD.GetOperator:output_type -> pdpb.GetOperatorResponse
-	64,  // 169: pdpb.PD.SplitRegions:output_type -> pdpb.SplitRegionsResponse
-	24,  // 170: pdpb.PD.GetClusterConfig:output_type -> pdpb.GetClusterConfigResponse
-	26,  // 171: pdpb.PD.PutClusterConfig:output_type -> pdpb.PutClusterConfigResponse
-	70,  // 172: pdpb.PD.LoadGlobalConfig:output_type -> pdpb.LoadGlobalConfigResponse
-	73,  // 173: pdpb.PD.GetGCSafePoint:output_type -> pdpb.GetGCSafePointResponse
-	75,  // 174: pdpb.PD.UpdateGCSafePoint:output_type -> pdpb.UpdateGCSafePointResponse
-	77,  // 175: pdpb.PD.UpdateServiceGCSafePoint:output_type -> pdpb.UpdateServiceGCSafePointResponse
-	16,  // 176: pdpb.PD.GetMinTS:output_type -> pdpb.GetMinTSResponse
-	147, // [147:177] is the sub-list for method output_type
-	117, // [117:147] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	4,   // 13: pdpb.GetExternalTimestampRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 14: pdpb.GetExternalTimestampResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 15: pdpb.GetMinTSRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 16: pdpb.GetMinTSResponse.header:type_name -> pdpb.ResponseHeader
+	12,  // 17: pdpb.GetMinTSResponse.timestamp:type_name -> pdpb.Timestamp
+	4,   // 18: pdpb.BootstrapRequest.header:type_name -> pdpb.RequestHeader
+	80,  // 19: pdpb.BootstrapRequest.store:type_name -> metapb.Store
+	81,  // 20: pdpb.BootstrapRequest.region:type_name -> metapb.Region
+	5,   // 21: pdpb.BootstrapResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 22: pdpb.IsBootstrappedRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 23: pdpb.IsBootstrappedResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 24: pdpb.AllocIDRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 25: pdpb.AllocIDResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 26: pdpb.GetClusterConfigRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 27: pdpb.GetClusterConfigResponse.header:type_name -> pdpb.ResponseHeader
+	82,  // 28: pdpb.GetClusterConfigResponse.cluster:type_name -> metapb.Cluster
+	4,   // 29: pdpb.PutClusterConfigRequest.header:type_name -> pdpb.RequestHeader
+	82,  // 30: pdpb.PutClusterConfigRequest.cluster:type_name -> metapb.Cluster
+	5,   // 31: pdpb.PutClusterConfigResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 32: pdpb.GetStoreRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 33: pdpb.GetStoreResponse.header:type_name -> pdpb.ResponseHeader
+	80,  // 34: pdpb.GetStoreResponse.store:type_name -> metapb.Store
+	36,  // 35: pdpb.GetStoreResponse.stats:type_name -> pdpb.StoreStats
+	4,   // 36: pdpb.PutStoreRequest.header:type_name -> pdpb.RequestHeader
+	80,  // 37: pdpb.PutStoreRequest.store:type_name -> metapb.Store
+	5,   // 38: pdpb.PutStoreResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 39: pdpb.GetAllStoresRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 40: pdpb.GetAllStoresResponse.header:type_name -> pdpb.ResponseHeader
+	80,  // 41: pdpb.GetAllStoresResponse.stores:type_name -> metapb.Store
+	35,  // 42: pdpb.StoreStats.interval:type_name -> pdpb.TimeInterval
+	4,   // 43: pdpb.StoreHeartbeatRequest.header:type_name -> pdpb.RequestHeader
+	36,  // 44: pdpb.StoreHeartbeatRequest.stats:type_name -> pdpb.StoreStats
+	5,   // 45: pdpb.StoreHeartbeatResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 46: pdpb.GetRegionRequest.header:type_name -> pdpb.RequestHeader
+	4,   // 47: pdpb.GetRegionByIDRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 48: pdpb.GetRegionResponse.header:type_name -> pdpb.ResponseHeader
+	81,  // 49: pdpb.GetRegionResponse.region:type_name -> metapb.Region
+	83,  // 50: pdpb.GetRegionResponse.leader:type_name -> metapb.Peer
+	42,  // 51: pdpb.GetRegionResponse.down_peers:type_name -> pdpb.PeerStats
+	83,  // 52: pdpb.GetRegionResponse.pending_peers:type_name -> metapb.Peer
+	83,  // 53: pdpb.PeerStats.peer:type_name -> metapb.Peer
+	81,  // 54: pdpb.Region.region:type_name -> metapb.Region
+	83,  // 55: pdpb.Region.leader:type_name -> metapb.Peer
+	42,  // 56: pdpb.Region.down_peers:type_name -> pdpb.PeerStats
+	83,  // 57: pdpb.Region.pending_peers:type_name -> metapb.Peer
+	4,   // 58: pdpb.ScanRegionsRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 59: pdpb.ScanRegionsResponse.header:type_name -> pdpb.ResponseHeader
+	81,  // 60: pdpb.ScanRegionsResponse.region_metas:type_name -> metapb.Region
+	83,  // 61: pdpb.ScanRegionsResponse.leaders:type_name -> metapb.Peer
+	44,  // 62: pdpb.ScanRegionsResponse.regions:type_name -> pdpb.Region
+	4,   // 63: pdpb.BatchScanRegionsRequest.header:type_name -> pdpb.RequestHeader
+	43,  // 64: pdpb.BatchScanRegionsRequest.ranges:type_name -> pdpb.KeyRange
+	5,   // 65: pdpb.BatchScanRegionsResponse.header:type_name -> pdpb.ResponseHeader
+	44,  // 66: pdpb.BatchScanRegionsResponse.regions:type_name -> pdpb.Region
+	4,   // 67: pdpb.RegionHeartbeatRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 68: pdpb.RegionHeartbeatRequest.region:type_name -> metapb.Region
+	83,  // 69: pdpb.RegionHeartbeatRequest.leader:type_name -> metapb.Peer
+	42,  // 70: pdpb.RegionHeartbeatRequest.down_peers:type_name -> pdpb.PeerStats
+	83,  // 71: pdpb.RegionHeartbeatRequest.pending_peers:type_name -> metapb.Peer
+	35,  // 72: pdpb.RegionHeartbeatRequest.interval:type_name -> pdpb.TimeInterval
+	5,   // 73: pdpb.RegionHeartbeatResponse.header:type_name -> pdpb.ResponseHeader
+	51,  // 74: pdpb.RegionHeartbeatResponse.change_peer:type_name -> pdpb.ChangePeer
+	53,  // 75: pdpb.RegionHeartbeatResponse.transfer_leader:type_name -> pdpb.TransferLeader
+	84,  // 76: pdpb.RegionHeartbeatResponse.region_epoch:type_name -> metapb.RegionEpoch
+	83,  // 77: pdpb.RegionHeartbeatResponse.target_peer:type_name -> metapb.Peer
+	54,  // 78: pdpb.RegionHeartbeatResponse.merge:type_name -> pdpb.Merge
+	55,  // 79: pdpb.RegionHeartbeatResponse.split_region:type_name -> pdpb.SplitRegion
+	52,  // 80: pdpb.RegionHeartbeatResponse.change_peer_v2:type_name -> pdpb.ChangePeerV2
+	83,  // 81: pdpb.ChangePeer.peer:type_name -> metapb.Peer
+	85,  // 82: pdpb.ChangePeer.change_type:type_name -> eraftpb.ConfChangeType
+	51,  // 83: pdpb.ChangePeerV2.changes:type_name -> pdpb.ChangePeer
+	83,  // 84: pdpb.TransferLeader.peer:type_name -> metapb.Peer
+	83,  // 85: pdpb.TransferLeader.peers:type_name -> metapb.Peer
+	81,  // 86: pdpb.Merge.target:type_name -> metapb.Region
+	2,   // 87: pdpb.SplitRegion.policy:type_name -> pdpb.CheckPolicy
+	4,   // 88: pdpb.AskSplitRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 89: pdpb.AskSplitRequest.region:type_name -> metapb.Region
+	5,   // 90: pdpb.AskSplitResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 91: pdpb.ReportSplitRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 92: pdpb.ReportSplitRequest.left:type_name -> metapb.Region
+	81,  // 93: pdpb.ReportSplitRequest.right:type_name -> metapb.Region
+	5,   // 94: pdpb.ReportSplitResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 95: pdpb.AskBatchSplitRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 96: pdpb.AskBatchSplitRequest.region:type_name -> metapb.Region
+	5,   // 97: pdpb.AskBatchSplitResponse.header:type_name -> pdpb.ResponseHeader
+	61,  // 98: pdpb.AskBatchSplitResponse.ids:type_name -> pdpb.SplitID
+	4,   // 99: pdpb.ReportBatchSplitRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 100: pdpb.ReportBatchSplitRequest.regions:type_name -> metapb.Region
+	5,   // 101: pdpb.ReportBatchSplitResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 102: pdpb.SplitRegionsRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 103: pdpb.SplitRegionsResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 104: pdpb.ScatterRegionRequest.header:type_name -> pdpb.RequestHeader
+	81,  // 105: pdpb.ScatterRegionRequest.region:type_name -> metapb.Region
+	83,  // 106: pdpb.ScatterRegionRequest.leader:type_name -> metapb.Peer
+	5,   // 107: pdpb.ScatterRegionResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 108: pdpb.GetOperatorRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 109: pdpb.GetOperatorResponse.header:type_name -> pdpb.ResponseHeader
+	3,   // 110: pdpb.GetOperatorResponse.status:type_name -> pdpb.OperatorStatus
+	73,  // 111: pdpb.LoadGlobalConfigResponse.items:type_name -> pdpb.GlobalConfigItem
+	6,   // 112: pdpb.GlobalConfigItem.error:type_name -> pdpb.Error
+	4,   // 113: pdpb.GetGCSafePointRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 114: pdpb.GetGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 115: pdpb.UpdateGCSafePointRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 116: pdpb.UpdateGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
+	4,   // 117: pdpb.UpdateServiceGCSafePointRequest.header:type_name -> pdpb.RequestHeader
+	5,   // 118: pdpb.UpdateServiceGCSafePointResponse.header:type_name -> pdpb.ResponseHeader
+	8,   // 119: pdpb.PD.GetMembers:input_type -> pdpb.GetMembersRequest
+	10,  // 120: pdpb.PD.GetClusterInfo:input_type -> pdpb.GetClusterInfoRequest
+	13,  // 121: pdpb.PD.Tso:input_type -> pdpb.TsoRequest
+	19,  // 122: pdpb.PD.Bootstrap:input_type -> pdpb.BootstrapRequest
+	21,  // 123: pdpb.PD.IsBootstrapped:input_type -> pdpb.IsBootstrappedRequest
+	23,  // 124: pdpb.PD.AllocID:input_type -> pdpb.AllocIDRequest
+	29,  // 125: pdpb.PD.GetStore:input_type -> pdpb.GetStoreRequest
+	31,  // 126: pdpb.PD.PutStore:input_type -> pdpb.PutStoreRequest
+	33,  // 127: pdpb.PD.GetAllStores:input_type -> pdpb.GetAllStoresRequest
+	37,  // 128: pdpb.PD.StoreHeartbeat:input_type -> pdpb.StoreHeartbeatRequest
+	49,  // 129: pdpb.PD.RegionHeartbeat:input_type -> pdpb.RegionHeartbeatRequest
+	39,  // 130: pdpb.PD.GetRegion:input_type -> pdpb.GetRegionRequest
+	39,  // 131: pdpb.PD.GetPrevRegion:input_type -> pdpb.GetRegionRequest
+	40,  // 132: pdpb.PD.GetRegionByID:input_type -> pdpb.GetRegionByIDRequest
+	45,  // 133: pdpb.PD.ScanRegions:input_type -> pdpb.ScanRegionsRequest
+	47,  // 134: pdpb.PD.BatchScanRegions:input_type -> pdpb.BatchScanRegionsRequest
+	56,  // 135: pdpb.PD.AskSplit:input_type -> pdpb.AskSplitRequest
+	58,  // 136: pdpb.PD.ReportSplit:input_type -> pdpb.ReportSplitRequest
+	60,  // 137: pdpb.PD.AskBatchSplit:input_type -> pdpb.AskBatchSplitRequest
+	63,  // 138: pdpb.PD.ReportBatchSplit:input_type -> pdpb.ReportBatchSplitRequest
+	67,  // 139: pdpb.PD.ScatterRegion:input_type -> pdpb.ScatterRegionRequest
+	69,  // 140: pdpb.PD.GetOperator:input_type -> pdpb.GetOperatorRequest
+	65,  // 141: pdpb.PD.SplitRegions:input_type -> pdpb.SplitRegionsRequest
+	25,  // 142: pdpb.PD.GetClusterConfig:input_type -> pdpb.GetClusterConfigRequest
+	27,  // 143: pdpb.PD.PutClusterConfig:input_type -> pdpb.PutClusterConfigRequest
+	71,  // 144: pdpb.PD.LoadGlobalConfig:input_type -> pdpb.LoadGlobalConfigRequest
+	74,  // 145: pdpb.PD.GetGCSafePoint:input_type -> pdpb.GetGCSafePointRequest
+	76,  // 146: pdpb.PD.UpdateGCSafePoint:input_type -> pdpb.UpdateGCSafePointRequest
+	78,  // 147: pdpb.PD.UpdateServiceGCSafePoint:input_type -> pdpb.UpdateServiceGCSafePointRequest
+	17,  // 148: pdpb.PD.GetMinTS:input_type -> pdpb.GetMinTSRequest
+	15,  // 149: pdpb.PD.GetExternalTimestamp:input_type -> pdpb.GetExternalTimestampRequest
+	9,   // 150: pdpb.PD.GetMembers:output_type -> pdpb.GetMembersResponse
+	11,  // 151: pdpb.PD.GetClusterInfo:output_type -> pdpb.GetClusterInfoResponse
+	14,  // 152: pdpb.PD.Tso:output_type -> pdpb.TsoResponse
+	20,  // 153: pdpb.PD.Bootstrap:output_type -> pdpb.BootstrapResponse
+	22,  // 154: pdpb.PD.IsBootstrapped:output_type -> pdpb.IsBootstrappedResponse
+	24,  // 155: pdpb.PD.AllocID:output_type -> pdpb.AllocIDResponse
+	30,  // 156: pdpb.PD.GetStore:output_type -> pdpb.GetStoreResponse
+	32,  // 157: pdpb.PD.PutStore:output_type -> pdpb.PutStoreResponse
+	34,  // 158: pdpb.PD.GetAllStores:output_type -> pdpb.GetAllStoresResponse
+	38,  // 159: pdpb.PD.StoreHeartbeat:output_type -> pdpb.StoreHeartbeatResponse
+	50,  // 160: pdpb.PD.RegionHeartbeat:output_type -> pdpb.RegionHeartbeatResponse
+	41,  // 161: pdpb.PD.GetRegion:output_type -> pdpb.GetRegionResponse
+	41,  // 162: pdpb.PD.GetPrevRegion:output_type -> pdpb.GetRegionResponse
+	41,  // 163: pdpb.PD.GetRegionByID:output_type -> pdpb.GetRegionResponse
+	46,  // 164: pdpb.PD.ScanRegions:output_type -> pdpb.ScanRegionsResponse
+	48,  // 165: pdpb.PD.BatchScanRegions:output_type -> pdpb.BatchScanRegionsResponse
+	57,  // 166: pdpb.PD.AskSplit:output_type -> pdpb.AskSplitResponse
+	59,  // 167: pdpb.PD.ReportSplit:output_type -> pdpb.ReportSplitResponse
+	62,  // 168: pdpb.PD.AskBatchSplit:output_type -> pdpb.AskBatchSplitResponse
+	64,  // 169: pdpb.PD.ReportBatchSplit:output_type -> pdpb.ReportBatchSplitResponse
+	68,  // 170: pdpb.PD.ScatterRegion:output_type -> pdpb.ScatterRegionResponse
+	70,  // 171: pdpb.PD.GetOperator:output_type -> pdpb.GetOperatorResponse
+	66,  // 172: pdpb.PD.SplitRegions:output_type -> pdpb.SplitRegionsResponse
+	26,  // 173: pdpb.PD.GetClusterConfig:output_type -> pdpb.GetClusterConfigResponse
+	28,  // 174: pdpb.PD.PutClusterConfig:output_type -> pdpb.PutClusterConfigResponse
+	72,  // 175: pdpb.PD.LoadGlobalConfig:output_type -> pdpb.LoadGlobalConfigResponse
+	75,  // 176: pdpb.PD.GetGCSafePoint:output_type -> pdpb.GetGCSafePointResponse
+	77,  // 177: pdpb.PD.UpdateGCSafePoint:output_type -> pdpb.UpdateGCSafePointResponse
+	79,  // 178: pdpb.PD.UpdateServiceGCSafePoint:output_type -> pdpb.UpdateServiceGCSafePointResponse
+	18,  // 179: pdpb.PD.GetMinTS:output_type -> pdpb.GetMinTSResponse
+	16,  // 180: pdpb.PD.GetExternalTimestamp:output_type -> pdpb.GetExternalTimestampResponse
+	150, // [150:181] is the sub-list for method output_type
+	119, // [119:150] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_pdpb_proto_init() }
@@ -5504,7 +5617,7 @@ func file_pdpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pdpb_proto_rawDesc), len(file_pdpb_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   74,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

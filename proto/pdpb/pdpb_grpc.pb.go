@@ -62,6 +62,7 @@ const (
 	PD_UpdateGCSafePoint_FullMethodName        = "/pdpb.PD/UpdateGCSafePoint"
 	PD_UpdateServiceGCSafePoint_FullMethodName = "/pdpb.PD/UpdateServiceGCSafePoint"
 	PD_GetMinTS_FullMethodName                 = "/pdpb.PD/GetMinTS"
+	PD_GetExternalTimestamp_FullMethodName     = "/pdpb.PD/GetExternalTimestamp"
 )
 
 // PDClient is the client API for PD service.
@@ -132,6 +133,8 @@ type PDClient interface {
 	UpdateServiceGCSafePoint(ctx context.Context, in *UpdateServiceGCSafePointRequest, opts ...grpc.CallOption) (*UpdateServiceGCSafePointResponse, error)
 	// Returns the minimum current timestamp over all timestamp services. This implementation has only one such service.
 	GetMinTS(ctx context.Context, in *GetMinTSRequest, opts ...grpc.CallOption) (*GetMinTSResponse, error)
+	// Returns the timestamp up to which another cluster has copied its data into this one. TiDB asks for it twice a minute.
+	GetExternalTimestamp(ctx context.Context, in *GetExternalTimestampRequest, opts ...grpc.CallOption) (*GetExternalTimestampResponse, error)
 }
 
 type pDClient struct {
@@ -448,6 +451,16 @@ func (c *pDClient) GetMinTS(ctx context.Context, in *GetMinTSRequest, opts ...gr
 	return out, nil
 }
 
+func (c *pDClient) GetExternalTimestamp(ctx context.Context, in *GetExternalTimestampRequest, opts ...grpc.CallOption) (*GetExternalTimestampResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetExternalTimestampResponse)
+	err := c.cc.Invoke(ctx, PD_GetExternalTimestamp_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PDServer is the server API for PD service.
 // All implementations must embed UnimplementedPDServer
 // for forward compatibility.
@@ -516,6 +529,8 @@ type PDServer interface {
 	UpdateServiceGCSafePoint(context.Context, *UpdateServiceGCSafePointRequest) (*UpdateServiceGCSafePointResponse, error)
 	// Returns the minimum current timestamp over all timestamp services. This implementation has only one such service.
 	GetMinTS(context.Context, *GetMinTSRequest) (*GetMinTSResponse, error)
+	// Returns the timestamp up to which another cluster has copied its data into this one. TiDB asks for it twice a minute.
+	GetExternalTimestamp(context.Context, *GetExternalTimestampRequest) (*GetExternalTimestampResponse, error)
 	mustEmbedUnimplementedPDServer()
 }
 
@@ -615,6 +630,9 @@ func (UnimplementedPDServer) UpdateServiceGCSafePoint(context.Context, *UpdateSe
 }
 func (UnimplementedPDServer) GetMinTS(context.Context, *GetMinTSRequest) (*GetMinTSResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetMinTS not implemented")
+}
+func (UnimplementedPDServer) GetExternalTimestamp(context.Context, *GetExternalTimestampRequest) (*GetExternalTimestampResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetExternalTimestamp not implemented")
 }
 func (UnimplementedPDServer) mustEmbedUnimplementedPDServer() {}
 func (UnimplementedPDServer) testEmbeddedByValue()            {}
@@ -1155,6 +1173,24 @@ func _PD_GetMinTS_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PD_GetExternalTimestamp_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetExternalTimestampRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PDServer).GetExternalTimestamp(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PD_GetExternalTimestamp_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PDServer).GetExternalTimestamp(ctx, req.(*GetExternalTimestampRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PD_ServiceDesc is the grpc.ServiceDesc for PD service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1273,6 +1309,10 @@ var PD_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetMinTS",
 			Handler:    _PD_GetMinTS_Handler,
+		},
+		{
+			MethodName: "GetExternalTimestamp",
+			Handler:    _PD_GetExternalTimestamp_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -36,15 +36,26 @@ func toMember(m *pdpb.Member) Member {
 }
 
 // API returns which clients the cluster is for. It never changes.
-func (c *Client) API(ctx context.Context) (api API, err error) {
-	err = c.call(ctx, "ask for the API of the cluster", func(ctx context.Context, pd pdpb.PDClient, _ *pdpb.RequestHeader) error {
-		res, err := pd.LoadGlobalConfig(ctx, &pdpb.LoadGlobalConfigRequest{Names: []string{"api"}})
+func (c *Client) API(ctx context.Context) (API, error) {
+	api, err := c.setting(ctx, "ask for the API of the cluster", "api")
+	return API(api), err
+}
+
+// HasTiDB reports whether TiDB has ever started on the cluster.
+func (c *Client) HasTiDB(ctx context.Context) (bool, error) {
+	has, err := c.setting(ctx, "ask whether the cluster has TiDB", "tidb")
+	return has == "true", err
+}
+
+func (c *Client) setting(ctx context.Context, what, name string) (value string, err error) {
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, _ *pdpb.RequestHeader) error {
+		res, err := pd.LoadGlobalConfig(ctx, &pdpb.LoadGlobalConfigRequest{Names: []string{name}})
 		for _, item := range res.GetItems() {
-			api = API(item.GetPayload())
+			value = string(item.GetPayload())
 		}
 		return err
 	})
-	return api, err
+	return value, err
 }
 
 // AllocID returns a new unique id.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"tinykv/proto/metapb"
 	"tinykv/scheduler/server"
@@ -38,10 +39,11 @@ func replicationConfig(s server.State, _ *http.Request) (any, error) {
 	return sections(s)["replication"], nil
 }
 
-// configure changes settings. A name may begin with its section.
+// configure changes settings. A name may begin with its section. With ttlSecond, the change ends after that time.
 func (a *api) configure(r *http.Request) (any, error) {
-	if r.URL.Query().Has("ttlSecond") {
-		return nil, invalid("settings don't expire: leave out ttlSecond")
+	ttl, err := number(r, "ttlSecond", 0)
+	if err != nil {
+		return nil, err
 	}
 	values, err := decode[map[string]any](r)
 	if err != nil {
@@ -50,6 +52,9 @@ func (a *api) configure(r *http.Request) (any, error) {
 	changes := server.Settings{}
 	for name, value := range values {
 		changes[strings.TrimPrefix(strings.TrimPrefix(name, "schedule."), "replication.")] = fmt.Sprint(value)
+	}
+	if r.URL.Query().Has("ttlSecond") {
+		return fmt.Sprintf("the settings hold for %d seconds", ttl), a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
 	}
 	return "the settings are saved", a.server.Configure(changes)
 }

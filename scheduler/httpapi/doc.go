@@ -6,6 +6,7 @@
 //	/pd/api/v1/operators                        operators.go    │ the leader responds, and the others redirect to it
 //	/pd/api/v1/schedulers, scheduler-config     schedulers.go   │
 //	/pd/api/v1/config, cluster                  config.go       ┘
+//	/pd/api/v1/status, stats, admin, and more   tidb.go         what TiDB and its tools use
 //	/metrics                                    metrics.go      every scheduler responds, the leader also about the cluster
 //
 // The package only translates: package server has the state, and packages cluster and balance decide. Paths and JSON fields have PD's

@@ -29,6 +29,7 @@ var errNotFound = errors.New("not found")
 type api struct {
 	server *server.Server
 	others *http.Client // for other schedulers
+	pauses pauses
 }
 
 // endpoint returns the response to a request, as a value for package json.
@@ -81,6 +82,9 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 		"POST /config/schedule":  a.configure,
 		"POST /config/replicate": a.configure,
 	} {
+		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
+	}
+	for route, e := range a.tidbRoutes() {
 		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
 	}
 	mux.Handle("GET /metrics", metricsHandler(s))

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
+	"time"
 
 	"tinykv/kv/region"
 	"tinykv/scheduler/balance"
@@ -133,12 +135,32 @@ func (a *api) pause(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.PathValue("name") != "all" || req.Seconds == nil {
+	name := r.PathValue("name")
+	if name != "all" && !slices.Contains(builtIn, name) || req.Seconds == nil {
 		return nil, invalid("schedulers pause together: use the name all, and a delay in seconds")
 	}
-	_, err = a.server.Schedule(func(s server.State) ([]balance.Operator, error) {
-		s.Balancer.PauseUntil(s.Now + int64(*req.Seconds)*1000)
+	return fmt.Sprintf("this pause of all balancing ends in %d seconds", *req.Seconds), a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
+}
+
+// pauses are the requests to pause the balancer. Each has a name, so that the end of one import doesn't end the pause of another.
+type pauses struct {
+	sync.Mutex
+	ends map[string]int64 // in milliseconds since 1970
+}
+
+// pauseFor begins, prolongs or ends one pause. The name "all" replaces all others.
+func (a *api) pauseFor(name string, d time.Duration) error {
+	p := &a.pauses
+	p.Lock()
+	defer p.Unlock()
+	_, err := a.server.Schedule(func(s server.State) ([]balance.Operator, error) {
+		if name == "all" || p.ends == nil {
+			p.ends = map[string]int64{}
+		}
+		maps.DeleteFunc(p.ends, func(_ string, end int64) bool { return end <= s.Now })
+		p.ends[name] = s.Now + d.Milliseconds()
+		s.Balancer.PauseUntil(slices.Max(slices.Collect(maps.Values(p.ends))))
 		return nil, nil
 	})
-	return fmt.Sprintf("balancing continues in %d seconds", *req.Seconds), err
+	return err
 }

@@ -76,6 +76,12 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	return res, nil
 }
 
+// hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never removes it.
+func (m *member) hasTiDB(ctx context.Context) (bool, error) {
+	res, err := m.get(ctx, "/tidb/ddl/global_schema_version")
+	return err == nil && res.Count > 0, err
+}
+
 // memberID returns an id as etcdctl prints it.
 func memberID(id uint64) string { return strconv.FormatUint(id, 16) }
 

@@ -109,7 +109,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	reflection.Register(g)
 	n.server, err = server.New(ctx, server.Options{
 		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
-		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(),
+		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
 	})
 	if err != nil {
 		return nil, err

@@ -1,21 +1,19 @@
-// The API of the cluster, which stores and clients ask for.
+// The settings of the cluster that stores and clients ask for.
 
 package server
 
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/cluster"
 )
 
-// settingAPI is the name of the only setting. Its value is a cluster.API.
-const settingAPI = "api"
-
-// LoadGlobalConfig returns settings of the cluster.
+// LoadGlobalConfig returns settings of the cluster: "api" is a cluster.API, and "tidb" is true or false, see Options.HasTiDB.
 func (s *Server) LoadGlobalConfig(
-	_ context.Context, req *pdpb.LoadGlobalConfigRequest,
+	ctx context.Context, req *pdpb.LoadGlobalConfigRequest,
 ) (*pdpb.LoadGlobalConfigResponse, error) {
 	l := s.leader.Load()
 	if l == nil {
@@ -23,11 +21,18 @@ func (s *Server) LoadGlobalConfig(
 	}
 	res := &pdpb.LoadGlobalConfigResponse{}
 	for _, name := range req.GetNames() {
-		item := &pdpb.GlobalConfigItem{Name: name, Payload: []byte(l.api)}
-		if name != settingAPI {
-			item = &pdpb.GlobalConfigItem{Name: name, Error: &pdpb.Error{
-				Type: pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND, Message: fmt.Sprintf("there is no setting %q", name),
-			}}
+		item := &pdpb.GlobalConfigItem{Name: name}
+		switch name {
+		case "api":
+			item.Payload = []byte(l.api)
+		case "tidb":
+			has, err := s.opts.HasTiDB(ctx)
+			if err != nil {
+				return nil, toStatus(err)
+			}
+			item.Payload = strconv.AppendBool(nil, has)
+		default:
+			item.Error = &pdpb.Error{Type: pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND, Message: fmt.Sprintf("there is no setting %q", name)}
 		}
 		res.Items = append(res.Items, item)
 	}

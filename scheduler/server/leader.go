@@ -35,6 +35,8 @@ type leader struct {
 	metaMu   sync.Mutex // held from the decision about a change until its commit; taken before mu
 	settings Settings   // guarded by metaMu
 
+	settingsExpiry *time.Timer // ends the settings of ConfigureFor; guarded by metaMu
+
 	mu       sync.RWMutex // guards the fields below
 	cluster  *cluster.Cluster
 	balancer *balance.Balancer

@@ -53,6 +53,9 @@ type Options struct {
 	Recover     *Recovery         // nil: continue with the records as they are
 	Balance     balance.Options
 	API         cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
+
+	// HasTiDB reports whether TiDB has ever started on the cluster. nil: it has not.
+	HasTiDB func(context.Context) (bool, error)
 }
 
 // Server is a scheduler. It answers questions about the cluster while it leads, and otherwise says which scheduler does.
@@ -87,6 +90,7 @@ func New(ctx context.Context, opts Options) (*Server, error) {
 		grpc_health_v1.RegisterHealthServer(s.grpc, health.NewServer())
 	}
 	pdpb.RegisterPDServer(s.grpc, s)
+	s.registerResourceGroups()
 	leads := make(chan uint64, 1)
 	s.campaigner.Go(func() { s.campaign(leads) })
 	if err := s.awaitLeader(ctx, leads); err != nil {
@@ -102,6 +106,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.HasTiDB == nil {
+		o.HasTiDB = func(context.Context) (bool, error) { return false, nil }
 	}
 	for o.ClusterID == 0 {
 		var random [8]byte

@@ -72,15 +72,23 @@ func (s Settings) apply(o balance.Options) (balance.Options, error) {
 	return o, nil
 }
 
+// check returns cluster.ErrInvalid for an unknown name or a bad value.
+func (s Settings) check() error {
+	changed, err := s.apply(DefaultBalance())
+	if err := cmp.Or(err, CheckBalance(changed)); err != nil {
+		return fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
+	}
+	return nil
+}
+
 // Configure changes all of the settings or none. Errors: ErrNotLeader, cluster.ErrInvalid.
 func (s *Server) Configure(changes Settings) error {
 	l, err := s.leading()
 	if err != nil {
 		return err
 	}
-	changed, err := changes.apply(DefaultBalance())
-	if err := cmp.Or(err, CheckBalance(changed)); err != nil {
-		return fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
+	if err := changes.check(); err != nil {
+		return err
 	}
 	l.metaMu.Lock()
 	defer l.metaMu.Unlock()
@@ -96,6 +104,32 @@ func (s *Server) Configure(changes Settings) error {
 	}
 	l.settings = settings
 	l.log.Info("settings changed", "changes", changes)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.balancer.SetOptions(options)
+	return nil
+}
+
+// ConfigureFor changes settings for a time, as BR does during a restore. They are not saved, and the next change of any setting ends
+// them early. Errors: ErrNotLeader, cluster.ErrInvalid.
+func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
+	l, err := s.leading()
+	if err != nil {
+		return err
+	}
+	if err := changes.check(); err != nil {
+		return err
+	}
+	l.metaMu.Lock()
+	defer l.metaMu.Unlock()
+	options, _ := l.settings.apply(s.opts.Balance) // they were checked before they were saved
+	if l.settingsExpiry != nil {
+		l.settingsExpiry.Stop()
+	}
+	if ttl > 0 {
+		options, _ = changes.apply(options)
+		l.settingsExpiry = time.AfterFunc(ttl, func() { _ = s.ConfigureFor(nil, 0) }) // an error means that this server no longer leads
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.balancer.SetOptions(options)

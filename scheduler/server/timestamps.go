@@ -31,12 +31,17 @@ func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 
 // get returns count timestamps, or an error of package tso.
 func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
+	return t.getAt(ctx, t.opts.Now(), count)
+}
+
+// getAt is get with another clock.
+func (t *timestamps) getAt(ctx context.Context, now time.Time, count uint32) (tso.Grant, error) {
 	answer := make(chan tso.Effect, 1)
 	t.mu.Lock()
 	t.nextID++
 	id := t.nextID
 	t.waiting[id] = answer
-	t.execute(t.oracle.Request(t.opts.Now().UnixMilli(), id, count))
+	t.execute(t.oracle.Request(now.UnixMilli(), id, count))
 	t.mu.Unlock()
 
 	select {

@@ -1,0 +1,187 @@
+// The backup service, for BR. It writes the data files of package backup; import.go reads them.
+
+package server
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/grpc"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/brpb"
+	"tinykv/proto/kvrpcpb"
+)
+
+// exportPairs is how many pairs a backup reads at a time, unless they are too large for that.
+const exportPairs = 1024
+
+var errRateLimit = errors.New("rate limits are not supported: leave out --ratelimit")
+
+// backupService serves brpb.Backup.
+type backupService struct {
+	brpb.UnimplementedBackupServer
+	server *Server
+}
+
+// ledRegions returns a context for each region that the storage leads.
+func (s *Server) ledRegions() []*kvrpcpb.Context {
+	if leader, ok := s.storage.(Leader); ok {
+		return leader.Contexts()
+	}
+	return nil
+}
+
+// Backup saves the requested keys of each region that this store leads, and reports each range.
+func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreamingServer[brpb.BackupResponse]) error {
+	dir, err := backupDir(req.GetStorageBackend())
+	if err := cmp.Or(err, checkBackup(req)); err != nil {
+		return stream.Send(&brpb.BackupResponse{Error: &brpb.Error{Msg: err.Error()}})
+	}
+	wanted := req.GetSubRanges()
+	if len(wanted) == 0 {
+		wanted = []*kvrpcpb.KeyRange{{StartKey: req.GetStartKey(), EndKey: req.GetEndKey()}}
+	}
+	for _, rc := range b.server.ledRegions() {
+		r, err := b.server.storage.(Leader).Region(stream.Context(), rc)
+		if err != nil {
+			continue // BR asks again for what is missing
+		}
+		rc.ResolvedLocks, rc.CommittedLocks = req.GetContext().GetResolvedLocks(), req.GetContext().GetCommittedLocks()
+		for _, w := range wanted {
+			keys := r.Range.Intersect(region.Range{Start: mvcc.NewBound(w.GetStartKey()), End: mvcc.NewBound(w.GetEndKey())})
+			if keys.IsEmpty() {
+				continue
+			}
+			if err := stream.Send(b.save(stream.Context(), rc, keys, req.GetEndVersion(), dir)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// backupDir returns the directory of a backup.
+func backupDir(backend *brpb.StorageBackend) (string, error) {
+	dir := backend.GetLocal().GetPath()
+	if !filepath.IsAbs(dir) {
+		return "", errors.New("only a directory that BR and all stores share is supported: use --storage local:///an/absolute/path")
+	}
+	return dir, nil
+}
+
+func checkBackup(req *brpb.BackupRequest) error {
+	switch {
+	case req.GetIsRawKv():
+		return errors.New("BR's backups of raw pairs are not supported: use kv backup")
+	case req.GetStartVersion() != 0 && req.GetStartVersion() != req.GetEndVersion():
+		return errors.New("incremental backups are not supported: leave out --lastbackupts")
+	case len(req.GetCipherInfo().GetCipherKey()) > 0:
+		return errors.New("encrypted backups are not supported: leave out --crypter.method")
+	case req.GetRateLimit() != 0:
+		return errRateLimit
+	}
+	return nil
+}
+
+// save writes the pairs at ts of a range of encoded keys into a file in dir.
+func (b backupService) save(ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string) *brpb.BackupResponse {
+	res := &brpb.BackupResponse{}
+	err := b.server.readAt(ctx, rc, ts, nil, func(snap engine.Snapshot, read txn.Read) (err error) {
+		if res.StartKey, err = userBound(keys.Start); err != nil {
+			return err
+		}
+		if res.EndKey, err = userBound(keys.End); err != nil {
+			return err
+		}
+		// Only the same pairs get the same name, so a repeated request may replace the file. BR looks for "write" in the name.
+		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End)), ts)
+		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error { return export(snap, res.StartKey, res.EndKey, read, w) })
+		if err == nil && sum.Pairs > 0 {
+			res.Files = []*brpb.File{{
+				Name: name, Sha256: sum.SHA256, Size: sum.Size, Cf: "write", StartKey: res.StartKey, EndKey: res.EndKey, EndVersion: ts,
+				Crc64Xor: sum.XOR, TotalKvs: sum.Pairs, TotalBytes: sum.Bytes,
+			}}
+		}
+		return err
+	})
+	if err != nil {
+		res.Error = &brpb.Error{Msg: err.Error()}
+		if e := regionError(err, nil); e != nil {
+			res.Error.Detail = &brpb.Error_RegionError{RegionError: e}
+		} else if errors.As(err, new(*txn.KeyIsLockedError)) {
+			res.Error.Detail = &brpb.Error_KvError{KvError: keyError(err)}
+		}
+	}
+	return res
+}
+
+// userBound undoes mvcc.NewBound.
+func userBound(bound mvcc.Key) ([]byte, error) {
+	if len(bound) == 0 {
+		return nil, nil
+	}
+	return bound.User()
+}
+
+// export writes the pairs that a read finds in a range. They count as committed at its timestamp. Errors: those of txn.Scan and of w, and
+// txn.KeyIsLockedError.
+func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) error {
+	for limit := uint32(exportPairs); ; {
+		pairs, err := txn.Scan(snap, txn.ScanOptions{Start: start, End: end, Limit: limit}, read)
+		if errors.Is(err, txn.ErrResultTooLarge) && limit > 1 {
+			limit /= 2
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for _, p := range pairs {
+			if err := cmp.Or(p.Err, w.Add(backup.Pair{Key: p.Key, Value: p.Value, CommitTS: read.TS})); err != nil {
+				return err
+			}
+		}
+		if len(pairs) < int(limit) {
+			return nil
+		}
+		start = append(pairs[len(pairs)-1].Key, 0)
+	}
+}
+
+// writeDataFile makes a file durable under its name once it is complete. It keeps no file without pairs.
+func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
+	file, err := os.CreateTemp(dir, name+".*.tmp")
+	if err != nil {
+		return sum, fmt.Errorf("%w: BR and all stores must share the directory", err)
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+	w := backup.NewWriter(file)
+	if err := fill(w); err != nil {
+		return sum, err
+	}
+	if sum, err = w.Finish(); err != nil || sum.Pairs == 0 {
+		return sum, err
+	}
+	if err := file.Sync(); err != nil {
+		return sum, err
+	}
+	if err := os.Rename(file.Name(), filepath.Join(dir, name)); err != nil {
+		return sum, err
+	}
+	parent, err := os.Open(dir)
+	if err != nil {
+		return sum, err
+	}
+	defer parent.Close()
+	return sum, parent.Sync()
+}

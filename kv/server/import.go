@@ -1,0 +1,337 @@
+// The import service, for Lightning, IMPORT INTO, ADD INDEX and the restore of BR.
+//
+//	Write     pairs ──► a file without a name, on the leader ──┐
+//	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import ──► Storage.Write
+//	Download  a file of a backup, checked and left in place ───┘                                       (1 MiB at a time)
+//
+// TiKV stages a file on each replica and links it into the engine. We write through the log, so only the leader needs the pairs, and an
+// import is not atomic. That is safe because it can be repeated: after any error, clients stage all pairs again, with the same timestamps.
+
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionpb"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/brpb"
+	"tinykv/proto/errorpb"
+	importpb "tinykv/proto/import_sstpb"
+	"tinykv/proto/kvrpcpb"
+)
+
+const (
+	// importBytes and importKeys bound one write of an import, and one message with duplicates.
+	importBytes, importKeys = 1 << 20, 8192
+	// stagedLifeTime is how long staged pairs wait for MultiIngest. Their client may have died.
+	stagedLifeTime = 15 * time.Minute
+	// maxStagedFiles bounds the open files of Write.
+	maxStagedFiles = 256
+)
+
+// importer serves import_sstpb.ImportSST.
+type importer struct {
+	importpb.UnimplementedImportSSTServer
+	server *Server
+	files  chan struct{} // one element for each file of Write
+	staged sync.Map      // uuid -> *staged
+}
+
+// registerBulk adds the import and backup services to g.
+func (s *Server) registerBulk(g grpc.ServiceRegistrar) {
+	importpb.RegisterImportSSTServer(g, &importer{server: s, files: make(chan struct{}, maxStagedFiles)})
+	brpb.RegisterBackupServer(g, backupService{server: s})
+}
+
+// staged are pairs that wait for MultiIngest.
+type staged struct {
+	meta     *importpb.SSTMeta
+	versions iter.Seq2[txn.Version, error]
+	release  func()
+}
+
+// stage keeps pairs for one MultiIngest, or until they expire.
+func (im *importer) stage(st *staged) {
+	id := string(st.meta.GetUuid())
+	if old, ok := im.staged.Swap(id, st); ok {
+		old.(*staged).release()
+	}
+	time.AfterFunc(stagedLifeTime, func() {
+		if im.staged.CompareAndDelete(id, st) {
+			st.release()
+		}
+	})
+}
+
+// Write stages the pairs of a stream, if this store leads their region. Otherwise it drops them, and returns no metas.
+func (im *importer) Write(stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse]) (err error) {
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	meta := first.GetMeta()
+	if meta == nil {
+		return status.Error(codes.InvalidArgument, "the first message of a Write must have the meta")
+	}
+	if !slices.ContainsFunc(im.server.ledRegions(), func(rc *kvrpcpb.Context) bool { return rc.GetRegionId() == meta.GetRegionId() }) {
+		if _, err := receivePairs(stream, io.Discard); err != nil {
+			return err
+		}
+		return stream.SendAndClose(&importpb.WriteResponse{})
+	}
+	file, release, err := im.createFile()
+	if err != nil {
+		return err
+	}
+	written, err := receivePairs(stream, file)
+	if err != nil {
+		release()
+		return err
+	}
+	im.stage(&staged{meta, readVersions(io.NewSectionReader(file, 0, int64(written.Size))), release})
+	return stream.SendAndClose(&importpb.WriteResponse{Metas: []*importpb.SSTMeta{meta}})
+}
+
+// createFile returns a file without a name, so that a crash leaves nothing behind.
+func (im *importer) createFile() (_ *os.File, release func(), _ error) {
+	select {
+	case im.files <- struct{}{}:
+	default:
+		return nil, nil, status.Errorf(codes.ResourceExhausted, "%d imports wait for MultiIngest: try again", maxStagedFiles)
+	}
+	file, err := os.CreateTemp(im.server.importDir, "import-")
+	release = func() { _ = file.Close(); <-im.files }
+	if err == nil {
+		err = os.Remove(file.Name())
+	}
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return file, release, nil
+}
+
+// receivePairs writes the rest of a stream as a data file.
+func receivePairs(stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse], file io.Writer) (backup.Summary, error) {
+	w := backup.NewWriter(file)
+	for last := []byte(nil); ; {
+		req, err := stream.Recv()
+		if err == io.EOF {
+			return w.Finish()
+		}
+		if err != nil {
+			return backup.Summary{}, err
+		}
+		for _, p := range req.GetBatch().GetPairs() {
+			if bytes.Compare(p.GetKey(), last) <= 0 {
+				return backup.Summary{}, status.Errorf(codes.InvalidArgument, "key %.60q is empty, or not above the previous one", p.GetKey())
+			}
+			last = p.GetKey()
+			err := w.Add(backup.Pair{Key: last, Value: p.GetValue(), CommitTS: req.GetBatch().GetCommitTs(), Deleted: p.GetOp() == importpb.Pair_Delete})
+			if err != nil {
+				return backup.Summary{}, err
+			}
+		}
+	}
+}
+
+// readVersions returns the versions of a data file. An error is the last element.
+func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
+	return func(yield func(txn.Version, error) bool) {
+		for r := backup.NewReader(file); ; {
+			p, err := r.Next()
+			if err == io.EOF || !yield(txn.Version{Key: p.Key, Value: p.Value, CommitTS: p.CommitTS, Deleted: p.Deleted}, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// Download stages a part of a backup's file. It reads all of the file, so that MultiIngest imports nothing from a damaged one.
+func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest) (*importpb.DownloadResponse, error) {
+	var first, last txn.Version
+	for v, err := range restoredVersions(req) {
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return &importpb.DownloadResponse{Error: &importpb.Error{Message: fmt.Sprintf("restore %q: %v", req.GetName(), err)}}, nil
+		}
+		if last = v; first.Key == nil {
+			first = v
+		}
+	}
+	if first.Key == nil {
+		return &importpb.DownloadResponse{IsEmpty: true}, nil
+	}
+	im.stage(&staged{req.GetSst(), restoredVersions(req), func() {}})
+	return &importpb.DownloadResponse{Range: &importpb.Range{
+		Start: mvcc.NewKey(first.Key).At(first.CommitTS), End: mvcc.NewKey(last.Key).At(last.CommitTS),
+	}}, nil
+}
+
+// restoredVersions returns the versions that a download asks for, with their new keys. An error is the last element.
+func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, error] {
+	return func(yield func(txn.Version, error) bool) {
+		file, err := openBackupFile(req)
+		if err != nil {
+			yield(txn.Version{}, err)
+			return
+		}
+		defer file.Close()
+		rule := req.GetRewriteRule()
+		wanted := region.Range{Start: req.GetSst().GetRange().GetStart(), End: req.GetSst().GetRange().GetEnd()}
+		for v, err := range readVersions(file) {
+			rest, matches := bytes.CutPrefix(v.Key, rule.GetOldKeyPrefix())
+			v.Key = slices.Concat(rule.GetNewKeyPrefix(), rest)
+			if ts := rule.GetNewTimestamp(); ts != 0 {
+				v.CommitTS = ts
+			}
+			if (err != nil || matches && wanted.Contains(v.Key)) && !yield(v, err) {
+				return
+			}
+		}
+	}
+}
+
+// openBackupFile opens the file of a download. Neither its name nor a link can lead out of the backup's directory.
+func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
+	if req.GetRequestType() != importpb.DownloadRequestType_Keyspace {
+		return nil, errors.New("requests of the type Legacy are not supported: use BR 7 or later")
+	}
+	dir, err := backupDir(req.GetStorageBackend())
+	if err != nil {
+		return nil, err
+	}
+	return os.OpenInRoot(dir, req.GetName())
+}
+
+// SetDownloadSpeedLimit accepts only the absence of a limit.
+func (im *importer) SetDownloadSpeedLimit(
+	_ context.Context, req *importpb.SetDownloadSpeedLimitRequest,
+) (*importpb.SetDownloadSpeedLimitResponse, error) {
+	if req.GetSpeedLimit() != 0 {
+		return nil, status.Error(codes.Unimplemented, errRateLimit.Error())
+	}
+	return &importpb.SetDownloadSpeedLimitResponse{}, nil
+}
+
+// MultiIngest imports staged pairs, and forgets them.
+func (im *importer) MultiIngest(ctx context.Context, req *importpb.MultiIngestRequest) (*importpb.IngestResponse, error) {
+	var err error
+	for _, meta := range req.GetSsts() {
+		st, ok := im.staged.LoadAndDelete(string(meta.GetUuid()))
+		if err == nil && ok {
+			err = im.ingest(ctx, req.GetContext(), st.(*staged))
+		} else if err == nil {
+			err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
+		}
+		if ok {
+			st.(*staged).release()
+		}
+	}
+	if err == nil {
+		return &importpb.IngestResponse{}, nil
+	}
+	return &importpb.IngestResponse{Error: cmp.Or(regionError(err, req), &errorpb.Error{Message: err.Error()})}, nil
+}
+
+func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged) error {
+	if epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch()); st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
+		return fmt.Errorf("the pairs were staged for region %d at epoch %v: %w", st.meta.GetRegionId(), epoch, &region.EpochNotMatchError{})
+	}
+	batches := versionBatches{flush: func(versions []txn.Version) error { return im.server.importVersions(ctx, rc, versions) }}
+	for v, err := range st.versions {
+		if err == nil {
+			err = batches.add(v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return batches.finish()
+}
+
+// importVersions writes versions. It refuses timestamps of the future: no transaction could write those keys until then.
+func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versions []txn.Version) error {
+	if s.rawOnly {
+		return errRawOnly
+	}
+	keys, newest := make([][]byte, len(versions)), uint64(0)
+	for i, v := range versions {
+		keys[i], newest = v.Key, max(newest, v.CommitTS)
+	}
+	if s.timestamp != nil {
+		if err := s.timestamps.CheckAllocated(newest, func() (uint64, error) { return s.timestamp(ctx) }); err != nil {
+			return err
+		}
+	}
+	return s.readModifyWrite(ctx, rc, "", keys, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
+		return txn.Import(snap, versions)
+	})
+}
+
+// DuplicateDetect sends the result of txn.FindDuplicates for a range of one region.
+func (im *importer) DuplicateDetect(req *importpb.DuplicateDetectRequest, stream grpc.ServerStreamingServer[importpb.DuplicateDetectResponse]) error {
+	batches := versionBatches{flush: func(versions []txn.Version) error {
+		res := &importpb.DuplicateDetectResponse{}
+		for _, v := range versions {
+			if req.GetKeyOnly() {
+				v.Value = nil
+			}
+			res.Pairs = append(res.Pairs, &importpb.KvPair{Key: v.Key, Value: v.Value, CommitTs: v.CommitTS})
+		}
+		return stream.Send(res)
+	}}
+	err := im.server.readSnapshot(stream.Context(), req.GetContext(), func(snap engine.Snapshot) error {
+		return txn.FindDuplicates(snap, req.GetStartKey(), req.GetEndKey(), req.GetMinCommitTs(), batches.add)
+	})
+	if err == nil {
+		return batches.finish()
+	}
+	if e := regionError(err, req); e != nil {
+		return stream.Send(&importpb.DuplicateDetectResponse{RegionError: e})
+	}
+	return stream.Send(&importpb.DuplicateDetectResponse{KeyError: &importpb.Error{Message: err.Error()}})
+}
+
+// versionBatches passes versions on in batches within importBytes and importKeys. A larger version is a batch of its own.
+type versionBatches struct {
+	flush    func([]txn.Version) error
+	versions []txn.Version
+	bytes    int
+}
+
+func (b *versionBatches) add(v txn.Version) error {
+	size := len(v.Key) + len(v.Value)
+	if b.bytes+size > importBytes || len(b.versions) == importKeys {
+		if err := b.finish(); err != nil {
+			return err
+		}
+	}
+	b.versions, b.bytes = append(b.versions, v), b.bytes+size
+	return nil
+}
+
+func (b *versionBatches) finish() error {
+	versions := b.versions
+	if b.versions, b.bytes = nil, 0; len(versions) == 0 {
+		return nil
+	}
+	return b.flush(versions)
+}

@@ -1,0 +1,250 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/node/standalone"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionpb"
+	"tinykv/proto/brpb"
+	"tinykv/proto/errorpb"
+	importpb "tinykv/proto/import_sstpb"
+	"tinykv/proto/kvrpcpb"
+)
+
+// bulkServer is a server that leads one region with all keys.
+type bulkServer struct {
+	*testServer
+	imports importpb.ImportSSTClient
+	rc      *kvrpcpb.Context
+}
+
+func newBulkServer(t *testing.T) bulkServer {
+	data, _ := newEngineStorage(t)
+	r := region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 1, StoreID: 1}}}
+	storage := standalone.New(data.Engine, standalone.Options{Peer: r.Peers[0], Region: r})
+	srv := newTestServer(t, storage, Options{ImportDir: t.TempDir()})
+	return bulkServer{srv, importpb.NewImportSSTClient(srv.conn), storage.Contexts()[0]}
+}
+
+func (b bulkServer) meta() *importpb.SSTMeta {
+	return &importpb.SSTMeta{Uuid: []byte("id"), RegionId: b.rc.RegionId, RegionEpoch: b.rc.RegionEpoch}
+}
+
+// stage sends pairs; a nil value is a delete.
+func (b bulkServer) stage(ts uint64, pairs map[string][]byte) []*importpb.SSTMeta {
+	stream, err := b.imports.Write(b.ctx())
+	require.NoError(b.t, err)
+	require.NoError(b.t, stream.Send(&importpb.WriteRequest{Chunk: &importpb.WriteRequest_Meta{Meta: b.meta()}}))
+	batch := &importpb.WriteBatch{CommitTs: ts}
+	for _, key := range slices.Sorted(maps.Keys(pairs)) {
+		p := &importpb.Pair{Key: []byte(key), Value: pairs[key]}
+		if p.Value == nil {
+			p.Op = importpb.Pair_Delete
+		}
+		batch.Pairs = append(batch.Pairs, p)
+	}
+	require.NoError(b.t, stream.Send(&importpb.WriteRequest{Chunk: &importpb.WriteRequest_Batch{Batch: batch}}))
+	res, err := stream.CloseAndRecv()
+	require.NoError(b.t, err)
+	return res.Metas
+}
+
+func (b bulkServer) ingest(rc *kvrpcpb.Context, metas ...*importpb.SSTMeta) *errorpb.Error {
+	res, err := b.imports.MultiIngest(b.ctx(), &importpb.MultiIngestRequest{Context: rc, Ssts: metas})
+	require.NoError(b.t, err)
+	return res.Error
+}
+
+func (b bulkServer) load(ts uint64, pairs map[string][]byte) {
+	require.Nil(b.t, b.ingest(b.rc, b.stage(ts, pairs)...))
+}
+
+func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
+	res, err := b.kv.KvScan(b.ctx(), &kvrpcpb.ScanRequest{Context: b.rc, Version: ts, Limit: 1 << 20})
+	require.NoError(b.t, err)
+	pairs := map[string][]byte{}
+	for _, p := range res.Pairs {
+		pairs[string(p.Key)] = append([]byte{}, p.Value...)
+	}
+	return pairs
+}
+
+func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err error) (all []*T) {
+	for require.NoError(t, err); ; {
+		res, err := stream.Recv()
+		if err == io.EOF {
+			return all
+		}
+		require.NoError(t, err)
+		all = append(all, res)
+	}
+}
+
+func (b bulkServer) backUp(req *brpb.BackupRequest) *brpb.BackupResponse {
+	stream, err := brpb.NewBackupClient(b.conn).Backup(b.ctx(), req)
+	all := receiveAll(b.t, stream, err)
+	require.Len(b.t, all, 1)
+	return all[0]
+}
+
+// download stages a file, and moves its keys from the prefix "old" to "new".
+func (b bulkServer) download(dir, name string) *importpb.DownloadResponse {
+	res, err := b.imports.Download(b.ctx(), &importpb.DownloadRequest{
+		Sst: b.meta(), Name: name, StorageBackend: local(dir), RequestType: importpb.DownloadRequestType_Keyspace,
+		RewriteRule: &importpb.RewriteRule{OldKeyPrefix: []byte("old"), NewKeyPrefix: []byte("new")},
+	})
+	require.NoError(b.t, err)
+	return res
+}
+
+func local(dir string) *brpb.StorageBackend {
+	return &brpb.StorageBackend{Backend: &brpb.StorageBackend_Local{Local: &brpb.Local{Path: dir}}}
+}
+
+// Imports at random timestamps, some of them twice, among transactions that only lock their keys or roll back.
+func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
+	for seed := range uint64(20) {
+		b, rng := newBulkServer(t), rand.New(rand.NewPCG(seed, 0))
+		keys := []string{"a", "b", "c", "d"}
+		imports := map[uint64]map[string][]byte{}
+		for _, n := range rng.Perm(8) {
+			ts, key := uint64(10*n+10), []byte(keys[rng.IntN(len(keys))])
+			_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
+				Context: b.rc, StartVersion: ts + 1, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Lock, Key: key}},
+			})
+			require.NoError(t, err)
+			imports[ts] = map[string][]byte{}
+			for _, key := range keys[rng.IntN(len(keys)):] {
+				imports[ts][key] = [][]byte{nil, {}, fmt.Append(nil, ts), bytes.Repeat([]byte{byte(ts)}, 300)}[rng.IntN(4)]
+			}
+			for range 1 + rng.IntN(2) {
+				b.load(ts, imports[ts])
+			}
+			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{Context: b.rc, StartVersion: ts + 1, CommitVersion: (ts + 2) * rng.Uint64N(2)})
+			require.NoError(t, err)
+		}
+
+		const minCommitTS = 40
+		want, puts := map[string][]byte{}, map[string][]string{} // puts: those that count as duplicates, the newest first
+		for _, ts := range slices.Sorted(maps.Keys(imports)) {
+			for key, value := range imports[ts] {
+				if ts <= minCommitTS || value == nil {
+					puts[key] = nil
+				}
+				if delete(want, key); value != nil {
+					want[key], puts[key] = value, slices.Insert(puts[key], 0, fmt.Sprintf("%s=%q at %d", key, value, ts))
+				}
+			}
+			require.Equal(t, want, b.pairsAt(ts+5), "seed %d, scan at %d", seed, ts+5)
+			for _, key := range keys {
+				got, err := b.kv.KvGet(b.ctx(), &kvrpcpb.GetRequest{Context: b.rc, Key: []byte(key), Version: ts + 5})
+				require.NoError(t, err)
+				require.Equal(t, string(want[key]), string(got.Value), "seed %d, get of %s at %d", seed, key, ts+5)
+			}
+		}
+		var wantDuplicates, duplicates []string
+		for _, key := range keys {
+			if len(puts[key]) > 1 {
+				wantDuplicates = append(wantDuplicates, puts[key]...)
+			}
+		}
+		stream, err := b.imports.DuplicateDetect(b.ctx(), &importpb.DuplicateDetectRequest{Context: b.rc, MinCommitTs: minCommitTS})
+		for _, res := range receiveAll(t, stream, err) {
+			for _, p := range res.Pairs {
+				duplicates = append(duplicates, fmt.Sprintf("%s=%q at %d", p.Key, p.Value, p.CommitTs))
+			}
+		}
+		require.Equal(t, wantDuplicates, duplicates, "seed %d", seed)
+	}
+}
+
+func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
+	b := newBulkServer(t)
+	pairs := map[string][]byte{"a": []byte("1")}
+	other := &kvrpcpb.Context{RegionId: 1, Peer: b.rc.Peer, RegionEpoch: regionpb.FromEpoch(region.Epoch{ConfVer: 1, Version: 2})}
+	assert.NotNil(t, b.ingest(other, b.stage(10, pairs)...).GetEpochNotMatch(), "staged for the present epoch")
+	stale := bulkServer{b.testServer, b.imports, other}
+	assert.NotNil(t, b.ingest(other, stale.stage(10, pairs)...).GetEpochNotMatch(), "both have another epoch")
+	assert.NotNil(t, b.ingest(b.rc, stale.stage(10, pairs)...).GetEpochNotMatch(), "staged for another epoch")
+	assert.Contains(t, b.ingest(b.rc, b.meta()).GetMessage(), "stage them again")
+	b.stage(10, pairs)
+	assert.Empty(t, b.pairsAt(20))
+}
+
+func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
+	b, dir := newBulkServer(t), t.TempDir()
+	old, want, sum := map[string][]byte{"other": {1}}, map[string][]byte{}, backup.Checksum{}
+	for i := range 3 * exportPairs { // more than one page, and more than one write
+		key, value := fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, i%1000)
+		old["old"+key], want["new"+key] = value, value
+		sum.Add([]byte("old"+key), value)
+	}
+	b.load(10, old)
+	b.load(30, map[string][]byte{"old1": nil, "old2": []byte("later")})
+	res := b.backUp(&brpb.BackupRequest{StartKey: []byte("old"), EndKey: []byte("ole"), EndVersion: 20, StorageBackend: local(dir)})
+	require.Len(t, res.Files, 1, res.Error)
+	file := res.Files[0]
+	assert.Equal(t, sum, backup.Checksum{XOR: file.Crc64Xor, Pairs: file.TotalKvs, Bytes: file.TotalBytes})
+
+	restored := newBulkServer(t)
+	require.Nil(t, restored.download(dir, file.Name).Error)
+	require.Nil(t, restored.ingest(b.rc, b.meta()))
+	assert.Equal(t, want, restored.pairsAt(20))
+}
+
+func TestBackupReportsALockAndLeavesNoFile(t *testing.T) {
+	b, dir := newBulkServer(t), t.TempDir()
+	_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
+		Context: b.rc, StartVersion: 10, PrimaryLock: []byte("a"), Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("1")}},
+	})
+	require.NoError(t, err)
+	res := b.backUp(&brpb.BackupRequest{EndVersion: 20, StorageBackend: local(dir)})
+	assert.EqualValues(t, 10, res.GetError().GetKvError().GetLocked().GetLockVersion())
+	files, _ := os.ReadDir(dir)
+	assert.Empty(t, files)
+}
+
+func TestBackupRefusesWhatItWouldNotDo(t *testing.T) {
+	b := newBulkServer(t)
+	for want, req := range map[string]*brpb.BackupRequest{
+		"raw":         {IsRawKv: true},
+		"incremental": {StartVersion: 1, EndVersion: 2},
+		"encrypted":   {CipherInfo: &brpb.CipherInfo{CipherKey: []byte("secret")}},
+		"rate":        {RateLimit: 1},
+		"absolute":    {StorageBackend: local("relative")},
+	} {
+		req.StorageBackend = cmp.Or(req.StorageBackend, local(t.TempDir()))
+		assert.Contains(t, b.backUp(req).GetError().GetMsg(), want)
+	}
+}
+
+func TestDownloadRefusesDamagedFilesAndNamesOutsideItsDirectory(t *testing.T) {
+	b, outside := newBulkServer(t), t.TempDir()
+	b.load(10, map[string][]byte{"old": []byte("1")})
+	name := b.backUp(&brpb.BackupRequest{EndVersion: 20, StorageBackend: local(outside)}).Files[0].Name
+	path, dir := filepath.Join(outside, name), filepath.Join(outside, "backup")
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.NoError(t, os.Mkdir(dir, 0o700))
+	require.NoError(t, os.Symlink(path, filepath.Join(dir, "link")))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut"), data[:len(data)-1], 0o600))
+	for _, name := range []string{"../" + name, path, "link", "cut", "missing"} {
+		assert.NotNil(t, b.download(dir, name).Error, name)
+		assert.NotNil(t, b.ingest(b.rc, b.meta()), name)
+	}
+}

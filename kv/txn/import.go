@@ -1,0 +1,117 @@
+// Bulk import: versions that no transaction has written, and the search for keys that were imported twice.
+
+package txn
+
+import (
+	"bytes"
+	"fmt"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/mvcc"
+)
+
+// Version is a committed put or delete of a user's key.
+type Version struct {
+	Key, Value []byte
+	CommitTS   uint64
+	Deleted    bool
+}
+
+// Import returns the batch that adds versions, whose keys must ascend. It neither waits for locks nor looks for conflicts, and reads
+// above their timestamps change: the caller must know that no transaction depends on these keys. Importing a version again changes
+// nothing. The caller must not change the values afterwards.
+// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, those of the snapshot.
+func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
+	batch := &engine.Batch{}
+	if len(versions) == 0 {
+		return batch, nil
+	}
+	imported := make(map[string]uint64, len(versions)) // encoded key -> commit timestamp
+	for _, v := range versions {
+		if err := checkKeys([][]byte{v.Key}, v.CommitTS); err != nil {
+			return nil, err
+		}
+		key, w := mvcc.NewKey(v.Key), mvcc.Write{Kind: mvcc.KindPut, StartTS: v.CommitTS}
+		switch {
+		case v.Deleted:
+			w.Kind = mvcc.KindDelete
+		case len(v.Value) > MaxValueSize:
+			return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrValueTooLarge, len(v.Value), MaxValueSize)
+		case len(v.Value) > mvcc.MaxShortValue:
+			mvcc.PutValue(batch, key, v.CommitTS, v.Value)
+		default:
+			w.ShortValue = append([]byte{}, v.Value...)
+		}
+		mvcc.PutWrite(batch, key, v.CommitTS, w)
+		imported[string(key)] = v.CommitTS
+	}
+
+	// Locks and rollbacks point to the last change below them. A read that follows such a pointer would skip the new version.
+	skips := func(key mvcc.Key, c mvcc.LastChange) bool { return c.Records > 0 && c.CommitTS < imported[string(key)] }
+	lower, upper := mvcc.NewKey(versions[0].Key), mvcc.NewKey(versions[len(versions)-1].Key).At(0)
+	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
+		if skips(key, l.LastChange) {
+			l.LastChange = mvcc.LastChange{}
+			mvcc.PutLock(batch, key, *l)
+		}
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		if skips(key, v.LastChange) && v.CommitTS > imported[string(key)] {
+			v.LastChange = mvcc.LastChange{}
+			mvcc.PutWrite(batch, key, v.CommitTS, v.Write)
+		}
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return batch, nil
+}
+
+// FindDuplicates calls visit for the puts of each key in [start, end) that was put above minCommitTS while it had a value: for those
+// puts, the newest first, and for the one that they have hidden. A delete ends the search in a key. An empty bound is no bound.
+// Errors: that of visit, those of the snapshot.
+func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64, visit func(Version) error) error {
+	reader := mvcc.NewReader(snap)
+	defer reader.Close()
+	var (
+		current mvcc.Key
+		newest  mvcc.Version // the first put of current
+		puts    int
+		done    bool // older versions of current don't matter
+	)
+	report := func(v mvcc.Version) error {
+		user, err := current.User()
+		if err != nil {
+			return err
+		}
+		value, err := reader.Value(current, v)
+		if err != nil {
+			return err
+		}
+		return visit(Version{Key: user, Value: value, CommitTS: v.CommitTS})
+	}
+	return mvcc.WalkVersions(snap, mvcc.NewBound(start), mvcc.NewBound(end), func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		if !bytes.Equal(key, current) {
+			current, puts, done = append(current[:0], key...), 0, false
+		}
+		if done = done || v.Kind == mvcc.KindDelete; done || v.Kind != mvcc.KindPut {
+			return true, nil
+		}
+		done = v.CommitTS <= minCommitTS
+		switch puts++; puts {
+		case 1:
+			newest = v
+			return true, nil
+		case 2:
+			if err := report(newest); err != nil {
+				return false, err
+			}
+		}
+		return true, report(v)
+	})
+}

@@ -1,0 +1,116 @@
+// What TiDB and its tools ask of the scheduler besides regions and timestamps. There is one resource group, which has no limit. The
+// calls that would make others are not in the protocol, so gRPC refuses them by name.
+
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"tinykv/proto/meta_storagepb"
+	"tinykv/proto/pdpb"
+	rmpb "tinykv/proto/resource_manager"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/tso"
+)
+
+// maxAdvance is how far ahead of the clock AdvanceTimestamps may go, as in PD. No lock expires until the clock has caught up.
+const maxAdvance = 24 * time.Hour
+
+// defaultGroup has the settings with which PD starts.
+var defaultGroup = &rmpb.ResourceGroup{
+	Name: "default", Mode: rmpb.GroupMode_RUMode, Priority: 8,
+	RUSettings: &rmpb.GroupRequestUnitSettings{RU: &rmpb.TokenBucket{Settings: &rmpb.TokenLimitSettings{FillRate: 1<<31 - 1, BurstLimit: -1}}},
+}
+
+// resourceGroups serves the groups and their settings. They never change, so every scheduler answers.
+type resourceGroups struct {
+	rmpb.UnimplementedResourceManagerServer
+	meta_storagepb.UnimplementedMetaStorageServer
+	server *Server
+}
+
+func (s *Server) registerResourceGroups() {
+	rmpb.RegisterResourceManagerServer(s.grpc, &resourceGroups{server: s})
+	meta_storagepb.RegisterMetaStorageServer(s.grpc, &resourceGroups{server: s})
+}
+
+// ListResourceGroups returns the default group.
+func (*resourceGroups) ListResourceGroups(context.Context, *rmpb.ListResourceGroupsRequest) (*rmpb.ListResourceGroupsResponse, error) {
+	return &rmpb.ListResourceGroupsResponse{Groups: []*rmpb.ResourceGroup{defaultGroup}}, nil
+}
+
+// GetResourceGroup returns the default group, and an error for any other.
+func (*resourceGroups) GetResourceGroup(_ context.Context, req *rmpb.GetResourceGroupRequest) (*rmpb.GetResourceGroupResponse, error) {
+	if name := req.GetResourceGroupName(); name != defaultGroup.Name {
+		return nil, status.Errorf(codes.NotFound, "resource group %q does not exist: TinyKV has only %q", name, defaultGroup.Name)
+	}
+	return &rmpb.GetResourceGroupResponse{Group: defaultGroup}, nil
+}
+
+// AcquireTokenBuckets acknowledges each report.
+func (g *resourceGroups) AcquireTokenBuckets(stream grpc.BidiStreamingServer[rmpb.TokenBucketsRequest, rmpb.TokenBucketsResponse]) error {
+	return handleStream(g.server.ctx, stream, func(req *rmpb.TokenBucketsRequest) error {
+		res := &rmpb.TokenBucketsResponse{}
+		for _, report := range req.GetRequests() {
+			res.Responses = append(res.Responses, &rmpb.TokenBucketResponse{ResourceGroupName: report.GetResourceGroupName()})
+		}
+		return stream.Send(res)
+	})
+}
+
+// Get finds no saved settings, so TiDB uses its defaults.
+func (g *resourceGroups) Get(_ context.Context, req *meta_storagepb.GetRequest) (*meta_storagepb.GetResponse, error) {
+	return &meta_storagepb.GetResponse{Header: &meta_storagepb.ResponseHeader{ClusterId: g.server.clusterID}}, checkGroupKey(req.GetKey())
+}
+
+// Watch sends nothing until the client or the server leaves.
+func (g *resourceGroups) Watch(req *meta_storagepb.WatchRequest, stream grpc.ServerStreamingServer[meta_storagepb.WatchResponse]) error {
+	if err := checkGroupKey(req.GetKey()); err != nil {
+		return err
+	}
+	select {
+	case <-g.server.ctx.Done():
+	case <-stream.Context().Done():
+	}
+	return nil
+}
+
+func checkGroupKey(key []byte) error {
+	if !bytes.HasPrefix(key, []byte("resource_group/")) {
+		return status.Errorf(codes.Unimplemented, "MetaStorage has only the settings of resource groups: ask etcd, at this address, for %q", key)
+	}
+	return nil
+}
+
+// GetExternalTimestamp returns 0: no other cluster copies its data into this one.
+func (s *Server) GetExternalTimestamp(_ context.Context, req *pdpb.GetExternalTimestampRequest) (*pdpb.GetExternalTimestampResponse, error) {
+	_, err := s.leaderOf(req.GetHeader())
+	return &pdpb.GetExternalTimestampResponse{Header: s.header()}, err
+}
+
+// AdvanceTimestamps makes all later timestamps greater than ts, durably. A restore needs that: its versions have the timestamps of
+// another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, those of package tso.
+func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
+	l, err := s.leading()
+	if err != nil {
+		return err
+	}
+	millis := int64(ts / tso.MaxCount)
+	if millis > l.now().Add(maxAdvance).UnixMilli() {
+		return fmt.Errorf("%w: timestamp %d is of %s, more than %v ahead: correct it, or the clock of the scheduler",
+			cluster.ErrInvalid, ts, time.UnixMilli(millis).UTC().Format(time.DateTime), maxAdvance)
+	}
+	for { // the oracle doesn't jump while it saves a bound
+		grant, err := l.timestamps.getAt(ctx, time.UnixMilli(millis+1), 1)
+		if err != nil || grant.Last.Physical > millis {
+			return err
+		}
+	}
+}
