@@ -6,7 +6,6 @@ package raftstore
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -36,7 +35,6 @@ type loop struct {
 	callers map[uint64]*caller // by request, until the core answers it
 	events  []queued
 	pending []queued // the suffix of events that the core has not seen yet
-	busy    bool     // several callers were waiting after the last events
 	ended   bool
 	copied  time.Duration // when the counters were copied
 }
@@ -52,9 +50,6 @@ func (l *loop) run() {
 	defer timer.Stop()
 	for !l.ended {
 		if len(l.pending) == 0 {
-			if l.busy {
-				runtime.Gosched() // the first request of a frame has woken the loop; the others can join its turn
-			}
 			l.events = l.queue.take(l.events)
 			l.pending = l.events
 		}
@@ -105,7 +100,6 @@ func (l *loop) handleEvents() {
 		}
 		l.core.Handle(now, e.event)
 	}
-	l.busy = len(l.callers) > 1
 }
 
 // turn takes one turn and reports whether it had effects.
