@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,7 @@ var directions = map[string][]string{
 	"kv/server/latch":        {},
 	"kv/sys/launcher":        {},
 	"kv/sys/listener":        {},
+	"kv/sys/dial":            {},
 	"kv/sys/clock":           {},
 	"kv/sys/failpoint":       {},
 	"kv/sys/security":        {},
@@ -76,7 +78,7 @@ var directions = map[string][]string{
 	"kv/txn/mvcc":               {"kv/engine", "kv/txn/mvcc/memcomparable"},
 	"kv/txn":                    {"kv/engine", "kv/txn/mvcc"},
 	"kv/txn/lockwait":           {},
-	"kv/txn/deadlock":           {"kv/txn/lockwait", "proto/storepb"},
+	"kv/txn/deadlock":           {"kv/sys/dial", "kv/txn/lockwait", "proto/storepb"},
 	"kv/sim/workload":           {"kv/client", "kv/sim/isolation", "kv/txn/mvcc/memcomparable"},
 	"kv/sim/isolation":          {},
 	"kv/txn/scripttest":         {"kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn"},
@@ -92,31 +94,31 @@ var directions = map[string][]string{
 		"kv/raftstore/replica", "kv/raftstore/store", "kv/txn", "kv/sim/isolation", "raft", "raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso"},
 	"kv/raftstore/store/storetest": {"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "raft",
 		"raft/rafttest"},
-	"kv/raftstore/transport": {"kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb"},
+	"kv/raftstore/transport": {"kv/sys/dial", "kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb"},
 	"kv/raftstore":           {"kv/raftstore/command", "kv/engine", "kv/region/...", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "kv/raftstore/transport", "kv/sys/clock", "kv/sys/failpoint", "raft", "proto/..."},
 	"kv/node/standalone":     {"kv/engine", "kv/region/...", "proto/..."},
 	"kv/server":              {"kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
 	"kv/client/routing":      {"kv/region"},
-	"kv/client":              {"kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
+	"kv/client":              {"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
 	"kv/tools/admin":         {"kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client"},
 	"kv/tools/shell":         {"kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/tools/play":          {"kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
 	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                     {"kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv":                     {"kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
 	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster"},
-	"scheduler/server":              {"scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...", "kv/region/...", "proto/..."},
+	"scheduler/server":              {"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...", "kv/region/...", "proto/..."},
 	"scheduler/httpapi":             {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/region", "proto/..."},
 	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/sys/atomicfile", "kv/sys/clock", "kv/sys/listener", "kv/sys/security"},
-	"scheduler/client":              {"scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
+	"scheduler/client":              {"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 	"scheduler":                     {"kv/sys/launcher", "scheduler/...", "kv/sys/listener", "kv/sys/security"},
 
-	"labs/...":           {"labs/...", "doc/style"},
+	"labs/...":           {"labs/...", "doc/style", "kv/sys/listener"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/study/request": {},
@@ -148,6 +150,25 @@ func TestImportsFollowTheDirections(t *testing.T) {
 	}
 	for pkg := range directions {
 		assert.True(t, seen[pkg], "the table of directions has %s, but there is no such package, remove its line", pkg)
+	}
+}
+
+// A connection that is made in another way would obey HTTPS_PROXY, and such a server would obey any website.
+func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
+	instead := map[string]string{
+		"grpc.NewClient(": "dial.GRPC", "http.DefaultClient": "TLS.Transport", "http.DefaultTransport": "TLS.Transport",
+		"http.Get(": "TLS.Transport", "http.Post(": "TLS.Transport", "http.Client{}": "TLS.Transport",
+		"http.Server{": "listener.NewHTTPServer", " http.Serve(": "listener.NewHTTPServer", "http.ListenAndServe": "listener.NewHTTPServer",
+	}
+	for _, f := range sourceFiles(t) {
+		if strings.HasPrefix(f, "kv/sys/") || strings.HasPrefix(f, "labs/study/") { // a study connects only to 127.0.0.1
+			continue
+		}
+		text, err := os.ReadFile(f)
+		require.NoError(t, err)
+		for call, ours := range instead {
+			assert.False(t, strings.Contains(string(text), call), "%s has %s: use %s of kv/sys", f, call, ours)
+		}
 	}
 }
 

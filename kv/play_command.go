@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
+	"tinykv/kv/sys/listener"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/tools/play/page"
 	"tinykv/kv/tools/shell"
@@ -175,7 +175,7 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 		err = s.RunOnce(ctx, words)
 		return output.String(), err
 	}
-	server := &http.Server{Handler: page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Run: run})}
+	server := listener.NewHTTPServer(page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Run: run}), nil)
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil

@@ -35,6 +35,7 @@ const (
 // clusterFlags are the flags that have an effect only with --scheduler.
 var clusterFlags = []string{
 	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys", "region-split-size", "region-split-qps",
+	"grpc-compression-type",
 }
 
 // readModes are the values of --reads.
@@ -92,6 +93,7 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.Var(&f.API, apiFlag, "which clients a new standalone store is for: txn (transactions and raw pairs, the "+
 		"default) or raw (raw pairs only); for a cluster it is a flag of the scheduler")
 	flags.StringVar(&f.AdvertiseHost, "advertise-host", "", "host that clients and other stores dial, if it is another one")
+	flags.StringSliceVar(&f.AllowedHosts, "allowed-hosts", nil, "names by which HTTP clients reach this store, beside the advertised one")
 	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute, "time between two removals of expired pairs from the disk")
 	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime, "how long old versions of transactions are kept; use the same on "+
 		"all stores. With TiDB, tidb_gc_life_time decides instead")
@@ -114,6 +116,7 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		"store that lacks four times as many gets a snapshot")
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+node.ExtraOptimizations())
 	flags.StringSliceVar(&f.Without, "without", nil, "optimizations to turn off, for measurements: "+node.Optimizations())
+	flags.StringVar(&f.Compression, "grpc-compression-type", "none", "compression of messages and snapshots to other stores: none, gzip")
 	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores, and set fail points")
 	return cmd, f
 }

@@ -9,10 +9,10 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"tinykv/kv/sys/listener"
 	"tinykv/labs/internal/book"
 	"tinykv/labs/internal/workspace"
 )
@@ -61,15 +61,16 @@ func serveBook(cmd *cobra.Command, pages book.Files, address string) error {
 	if err := pages.WriteTo(dir); err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", address)
+	lis, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("%w: choose another address with --addr", err)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "The book is at http://%s. Press ctrl-C to stop.\n", listener.Addr())
-	server := &http.Server{Handler: http.FileServer(http.Dir(dir)), ReadHeaderTimeout: 10 * time.Second}
+	fmt.Fprintf(cmd.OutOrStdout(), "The book is at http://%s. Press ctrl-C to stop.\n", lis.Addr())
+	host, _, _ := net.SplitHostPort(address)
+	server := listener.NewHTTPServer(http.FileServer(http.Dir(dir)), nil, host)
 	stop := context.AfterFunc(cmd.Context(), func() { _ = server.Close() })
 	defer stop()
-	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 
 	"tinykv/kv/sys/launcher"
@@ -48,6 +49,7 @@ type options struct {
 
 func main() {
 	launcher.ExitWithParent()
+	os.Setenv("NO_PROXY", "*") // the embedded etcd has no other way to reach its members without HTTP_PROXY
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := newCommand().ExecuteContext(ctx); err != nil {
@@ -106,6 +108,7 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.InitialClusterState, "initial-cluster-state", "new", "new, or existing to join a cluster that runs")
 	flags.StringVar(&o.InitialClusterToken, "initial-cluster-token", "", "`TOKEN` that tells clusters with the same URLs apart")
 	flags.StringSliceVar(&o.EtcdEndpoints, "etcd-endpoints", nil, "`URLS` of an external etcd cluster, which keeps the data instead of --data-dir")
+	flags.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "`NAMES` by which HTTP clients reach this scheduler, beside the advertised one")
 	o.certificates.AddFlags(flags)
 	flags.Var(&o.API, "api", "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw (raw pairs only, whose "+
 		"regions split at any key); it can't be changed later")
@@ -169,7 +172,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return fmt.Errorf("%w: is another scheduler running? Use another --listen-client-urls; port 0 selects a free port", err)
 	}
 	defer lis.Close()
-	o.Listener = lis
+	o.Listener, o.AllowedHosts = lis, append(o.AllowedHosts, o.listen[0].Hostname())
 	if len(o.AdvertiseClientURLs) == 0 {
 		o.AdvertiseClientURLs = []url.URL{{Scheme: o.TLS.Scheme(), Host: lis.Addr().String()}}
 	}
@@ -182,6 +185,8 @@ func run(ctx context.Context, o options, out io.Writer) error {
 			o.Recover.After = o.recoverAfter
 		}
 	}
+	prometheus.MustRegister(o.TLS.Metrics()...) // /metrics has the default registry
+	go o.TLS.Watch(ctx, o.Logger)
 	n, err := node.Start(ctx, o.Config)
 	if err != nil {
 		return err

@@ -4,11 +4,14 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +23,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"tinykv/kv/sys/launcher"
@@ -40,10 +46,11 @@ func init() {
 	}
 }
 
-// launch starts a scheduler. The end of the test kills it.
+// launch starts a scheduler, with a proxy that doesn't exist. The end of the test kills it.
 func launch(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
-	p, err := launcher.Start(launcher.Program{Env: []string{asProgram + "=1"}}, filepath.Join(t.TempDir(), "log"), args...)
+	env := []string{asProgram + "=1", "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy="}
+	p, err := launcher.Start(launcher.Program{Env: env}, filepath.Join(t.TempDir(), "log"), args...)
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return p
@@ -104,6 +111,9 @@ func freeURL(t *testing.T) string {
 	return "http://" + addr.String()
 }
 
+// byName replaces the address in URLs by a name. Go would use a proxy for it: only the spelling "localhost" is exempt.
+func byName(urls string) string { return strings.ReplaceAll(urls, "127.0.0.1", "LocalHost") }
+
 // group is three schedulers of one cluster.
 type group struct {
 	args      [3][]string
@@ -118,9 +128,10 @@ func launchGroup(t *testing.T) *group {
 	for i := range peers {
 		g.urls[i], peers[i] = freeURL(t), freeURL(t)
 	}
+	all := byName(fmt.Sprintf("0=%s,1=%s,2=%s", peers[0], peers[1], peers[2]))
 	for i := range peers {
 		g.args[i] = []string{"--name", fmt.Sprint(i), "--data-dir", t.TempDir(), "--listen-client-urls", g.urls[i],
-			"--listen-peer-urls", peers[i], "--initial-cluster", fmt.Sprintf("0=%s,1=%s,2=%s", peers[0], peers[1], peers[2])}
+			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", byName(peers[i]), "--initial-cluster", all}
 		g.processes[i] = launch(t, g.args[i]...)
 	}
 	for _, p := range g.processes {
@@ -206,6 +217,82 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 		assert.Less(t, median, 5*time.Second)
 		assert.Less(t, longest, 10*time.Second)
 	}
+}
+
+func connectToEtcd(t *testing.T, url string) *clientv3.Client {
+	t.Helper()
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = etcd.Close() })
+	return etcd
+}
+
+func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("etcd waits five seconds between two changes of its members")
+	}
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	g := launchGroup(t)
+	pd, err := client.New(client.Options{Addrs: g.urls[:]})
+	require.NoError(t, err)
+	defer pd.Close()
+	members, err := pd.Members(ctx)
+	require.NoError(t, err)
+
+	etcd := connectToEtcd(t, members.Leader.URLs[0])
+	for _, old := range members.Members {
+		if old.ID == members.Leader.ID {
+			continue
+		}
+		require.Eventually(t, func() bool { _, err := etcd.MemberRemove(ctx, old.ID); return err == nil }, time.Minute, 100*time.Millisecond)
+		peer, name := freeURL(t), "new"+old.Name
+		var added *clientv3.MemberAddResponse
+		require.Eventually(t, func() bool { added, err = etcd.MemberAdd(ctx, []string{peer}); return err == nil }, time.Minute, 100*time.Millisecond)
+		var all []string
+		for _, m := range added.Members {
+			all = append(all, cmp.Or(m.Name, name)+"="+m.PeerURLs[0])
+		}
+		awaitAddress(t, launch(t, "--name", name, "--data-dir", t.TempDir(), "--listen-client-urls", anyPort, "--listen-peer-urls", peer,
+			"--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "existing"))
+	}
+	g.processes[slices.Index(g.urls[:], members.Leader.URLs[0])].Kill()
+	_, err = pd.Timestamp(ctx)
+	assert.NoError(t, err)
+}
+
+func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
+	t.Parallel() // it mostly waits
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	url := freeURL(t)
+	args := []string{"--data-dir", t.TempDir(), "--listen-client-urls", url}
+	p := launch(t, args...)
+	awaitAddress(t, p)
+	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, url).ActiveConnection()).Alarm(ctx, &etcdserverpb.AlarmRequest{
+		Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE,
+	})
+	require.NoError(t, err)
+	p.Kill()
+
+	p = launch(t, args...)
+	const remedy = "etcdctl alarm disarm"
+	require.Eventually(t, func() bool { return strings.Contains(p.Log(), remedy) }, time.Minute, 10*time.Millisecond, "the log has no remedy")
+	res, err := http.Get(url + "/pd/api/v1/health")
+	require.NoError(t, err)
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	require.NoError(t, err)
+	assert.Contains(t, string(body), remedy)
+
+	_, err = connectToEtcd(t, url).AlarmDisarm(ctx, &clientv3.AlarmMember{})
+	require.NoError(t, err)
+	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
+	require.NoError(t, err)
+	defer pd.Close()
+	_, err = pd.Timestamp(ctx)
+	assert.NoError(t, err)
 }
 
 // BenchmarkTimestampsOfAProcess has 256 callers for each processor, which share one client.

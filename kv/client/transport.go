@@ -11,10 +11,10 @@ import (
 
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 
+	"tinykv/kv/sys/dial"
 	"tinykv/proto/tikvpb"
 )
 
@@ -47,8 +47,7 @@ type connection struct {
 }
 
 func newConnections(opts Options) *connections {
-	dial := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+	options := []grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),
 		// Without fixed windows, gRPC answers responses with pings to measure the bandwidth.
@@ -60,7 +59,7 @@ func newConnections(opts Options) *connections {
 			MinConnectTimeout: 3 * time.Second,
 		}),
 	}
-	return &connections{opts: opts, dial: append(dial, opts.DialOptions...), stores: map[string]*store{}}
+	return &connections{opts: opts, dial: append(options, opts.DialOptions...), stores: map[string]*store{}}
 }
 
 // send implements transport.
@@ -100,7 +99,7 @@ func (cs *connections) storeAt(addr string) (*store, error) {
 	}
 	s := &store{}
 	for range cs.opts.Connections {
-		conn, err := grpc.NewClient("passthrough:///"+addr, cs.dial...)
+		conn, err := dial.GRPC(addr, cs.dial...)
 		if err != nil {
 			return nil, err
 		}

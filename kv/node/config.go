@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"google.golang.org/grpc/encoding/gzip"
 
 	"tinykv/kv/engine/open"
 	"tinykv/kv/sys/security"
@@ -29,6 +32,8 @@ type Config struct {
 
 	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts of the addresses.
 	AdvertiseHost string
+	// AllowedHosts are further names by which HTTP clients reach the node.
+	AllowedHosts []string
 
 	TLS *security.TLS // of all connections; nil: plain ones
 
@@ -51,6 +56,7 @@ type Config struct {
 	LogEntries   uint64            // entries that a region's log may have before it is compacted; 0: 65536
 	With         []string          // optimizations that are turned on: see ExtraOptimizations
 	Without      []string          // optimizations that are turned off: see Optimizations
+	Compression  string            // of messages and snapshots to other stores: "gzip", or "none" or ""
 	Faults       bool              // let the status page cut the connections to other stores, and set fail points
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or a
@@ -102,6 +108,12 @@ func (c *Config) splitLimits() splitLimits {
 // standalone reports whether the node is a cluster of its own.
 func (c *Config) standalone() bool { return len(c.Schedulers) == 0 }
 
+// hosts returns the names that the HTTP server at addr answers to.
+func (c *Config) hosts(addr string) []string {
+	host, _, _ := net.SplitHostPort(addr) // check has accepted it
+	return append([]string{host, cmp.Or(c.AdvertiseHost, host)}, c.AllowedHosts...)
+}
+
 // check returns an error of one line if no node can start with this configuration.
 func (c *Config) check() error {
 	if c.DataDir == "" {
@@ -122,6 +134,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("--gc-life-time %v: use at least 1s, and more than the longest transaction takes", c.GCLifeTime)
 	case c.TickInterval < minTick || c.TickInterval > maxTick:
 		return fmt.Errorf("--tick %v: use %v to %v", c.TickInterval, minTick, maxTick)
+	case !slices.Contains([]string{"", "none", gzip.Name}, c.Compression):
+		return fmt.Errorf("--grpc-compression-type %s: use none or gzip", c.Compression)
 	case c.RegionSplitSize > c.RegionMaxSize:
 		return fmt.Errorf("--region-split-size %d: use at most --region-max-size, %d", c.RegionSplitSize, c.RegionMaxSize)
 	}

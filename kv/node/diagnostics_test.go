@@ -38,16 +38,6 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 	}
 }
 
-func TestWebsitesCannotSendDiagnostics(t *testing.T) {
-	req, err := http.NewRequestWithContext(step(t), http.MethodPost, "http://"+startCluster(t, 1)[0].StatusAddr()+"/check?region=1", nil)
-	require.NoError(t, err)
-	req.Header.Set("Sec-Fetch-Site", "cross-site")
-	resp, err := http.DefaultClient.Do(req)
-	require.NoError(t, err)
-	resp.Body.Close()
-	assert.Equal(t, http.StatusForbidden, resp.StatusCode)
-}
-
 // A list of paths can't know a new one. So this test reads the package, and finds every function that can start a change.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // the functions that may use a method

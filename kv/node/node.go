@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -332,6 +331,8 @@ func (n *Node) serve(s storage, p ports) {
 		return err
 	})
 	n.serveStatus(p.status, page)
+	n.registry.MustRegister(n.cfg.TLS.Metrics()...)
+	n.goUntilClosed(func(ctx context.Context) { n.cfg.TLS.Watch(ctx, n.cfg.Logger) })
 	if n.membership.api == client.TxnAPI {
 		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
 	}
@@ -342,10 +343,7 @@ func (n *Node) serve(s storage, p ports) {
 }
 
 func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
-	handler = http.NewCrossOriginProtection().Handler(handler) // a website must not inject faults into the stores of its visitor
-	page := &http.Server{
-		Handler: handler, ReadHeaderTimeout: listener.HandshakeTimeout, ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelWarn),
-	}
+	page := listener.NewHTTPServer(handler, n.cfg.Logger, n.cfg.hosts(n.cfg.StatusAddr)...)
 	go func() {
 		if err := page.Serve(n.cfg.TLS.Listener(lis)); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			n.fail(fmt.Errorf("serve the status page on %s: %w", lis.Addr(), err))

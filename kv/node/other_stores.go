@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials/insecure"
 
+	"tinykv/kv/sys/dial"
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/client"
 )
@@ -36,8 +36,7 @@ func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvC
 	if err != nil {
 		return nil, err
 	}
-	plain := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
-	conn, err := grpc.NewClient("passthrough:///"+info.Store.Address, append(plain, o.dial...)...)
+	conn, err := dial.GRPC(info.Store.Address, o.dial...)
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
-				Network: transport.GRPC(n.cfg.dialOptions()...),
+				Network: transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{r, func() (uint64, uint64) { return n.cfg.system.diskSpace(n.dir.Snapshots()) }})
 			return s.transport
 		},

@@ -67,7 +67,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	s, err := scheduler.Start(ctx, scheduler.Config{
 		Listener: lis, DataDir: n.dir.Scheduler(), AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
-		TLS: n.cfg.TLS, API: n.cfg.API, Logger: n.cfg.Logger,
+		TLS: n.cfg.TLS, API: n.cfg.API, Logger: n.cfg.Logger, AllowedHosts: n.cfg.hosts(n.cfg.SchedulerAddr),
 	})
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding/gzip"
 
 	"tinykv/kv/engine/open"
 )
@@ -41,6 +42,15 @@ func (s system) diskSpace(path string) (capacity, available uint64) {
 // dialOptions returns the options of all gRPC connections that the node makes.
 func (c *Config) dialOptions() []grpc.DialOption {
 	return slices.Concat(c.TLS.DialOptions(), c.system.dial)
+}
+
+// transportOptions returns the options of the connections that carry raft messages and snapshots. Every store decompresses what it
+// receives, so the stores of a cluster need not agree.
+func (c *Config) transportOptions() []grpc.DialOption {
+	if c.Compression != gzip.Name {
+		return c.dialOptions()
+	}
+	return append(c.dialOptions(), grpc.WithDefaultCallOptions(grpc.UseCompressor(gzip.Name)))
 }
 
 // engineOptions adds what all engines of the node have in common.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -28,6 +29,7 @@ type network struct {
 	maxDelay  time.Duration
 	cutUntil  map[link]time.Time
 	listeners map[string]*virtualListener // by address
+	sent      map[link]int                // counts bytes
 }
 
 // link is one direction between two machines.
@@ -37,7 +39,7 @@ type link struct{ from, to string }
 const anyMachine = "*"
 
 func newNetwork(random *rand.Rand) *network {
-	return &network{random: random, cutUntil: map[link]time.Time{}, listeners: map[string]*virtualListener{}}
+	return &network{random: random, cutUntil: map[link]time.Time{}, listeners: map[string]*virtualListener{}, sent: map[link]int{}}
 }
 
 // cut holds back what is sent on a link from now on, for d.
@@ -51,6 +53,18 @@ func (n *network) cut(from, to string, d time.Duration) {
 func (n *network) isolate(machine string, d time.Duration) {
 	n.cut(machine, anyMachine, d)
 	n.cut(anyMachine, machine, d)
+}
+
+// bytesBetween returns how much the machines whose addresses begin with prefix have sent to each other.
+func (n *network) bytesBetween(prefix string) (total int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for l, bytes := range n.sent {
+		if strings.HasPrefix(l.from, prefix) && strings.HasPrefix(l.to, prefix) {
+			total += bytes
+		}
+	}
+	return total
 }
 
 // arrival returns when bytes that are sent now arrive. It needs mu.
@@ -207,6 +221,7 @@ func (c *virtualConn) signal() {
 
 func (c *virtualConn) send(data []byte) {
 	if c.broken == nil && c.peer.broken == nil {
+		c.owner.sent[link{c.owner.machine, c.peer.owner.machine}] += len(data)
 		c.peer.inbox = append(c.peer.inbox, packet{data, c.owner.arrival(c.owner.machine, c.peer.owner.machine)})
 		c.peer.signal()
 	}

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"tinykv/kv/sys/dial"
 	"tinykv/proto/pdpb"
 )
 
@@ -52,6 +52,7 @@ type Options struct {
 type Client struct {
 	opts       Options
 	timestamps *batcher
+	follower   sync.WaitGroup
 	ctx        context.Context // ends with Close
 	close      context.CancelFunc
 
@@ -77,6 +78,7 @@ func New(opts Options) (*Client, error) {
 	}
 	c.ctx, c.close = context.WithCancel(context.Background())
 	c.timestamps = newBatcher(c)
+	c.follower.Go(c.followMembers)
 	return c, nil
 }
 
@@ -84,6 +86,7 @@ func New(opts Options) (*Client, error) {
 func (c *Client) Close() error {
 	c.close()
 	c.timestamps.wait()
+	c.follower.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var errs []error
@@ -217,13 +220,7 @@ func (c *Client) updateMembers(addr string, res *pdpb.GetMembersResponse) error 
 		return fmt.Errorf("%w: %d at %s instead of %d", ErrOtherCluster, id, addr, c.clusterID)
 	}
 	c.clusterID = id
-	for _, m := range res.GetMembers() {
-		for _, u := range m.GetClientUrls() {
-			if a := hostPort(u); !slices.Contains(c.addrs, a) {
-				c.addrs = append(c.addrs, a)
-			}
-		}
-	}
+	c.setMembers(res.GetMembers())
 	c.leader = ""
 	for _, u := range res.GetLeader().GetClientUrls() {
 		if a := hostPort(u); c.leader == "" || a == addr { // prefer the address that has just responded
@@ -249,7 +246,6 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 		return conn, nil
 	}
 	opts := append([]grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// Without fixed windows, gRPC answers each timestamp with a ping to measure the bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
 		// Only pings end a stream of heartbeats to a scheduler that hangs or is cut off, because heartbeats need no response.
@@ -260,7 +256,7 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 			MinConnectTimeout: attemptTimeout,
 		}),
 	}, c.opts.DialOptions...)
-	conn, err := grpc.NewClient("passthrough:///"+addr, opts...)
+	conn, err := dial.GRPC(addr, opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@
 //	             ▼
 //	         response, or a permanent error
 //
+// It also asks for the members every few seconds, so all schedulers can be replaced while it runs.
+//
 // Timestamps are requested in batches: callers that wait during a request share the next one, on one stream. So their
 // rate is not limited by the round trip time.
 //

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -199,12 +198,6 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 		assert.Regexp(t, "^"+c.want+".*\n$", fmt.Sprint(w.Code, " ", w.Body), c.request)
 	}
 	assert.Equal(t, before, state())
-}
-
-func TestWebsitesCannotChangeTheCluster(t *testing.T) {
-	r := httptest.NewRequest("POST", prefix+"/store/1/state?state=Offline", nil)
-	r.Header.Set("Sec-Fetch-Site", "cross-site")
-	assert.Equal(t, http.StatusForbidden, newHarness(t).serve(r).Code)
 }
 
 func TestFollowerRedirectsToTheLeader(t *testing.T) {

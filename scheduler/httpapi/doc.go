@@ -19,5 +19,5 @@
 //
 // # Example
 //
-//	err := http.Serve(lis, httpapi.New(s, http.DefaultTransport))
+//	err := listener.NewHTTPServer(httpapi.New(s, tls.Transport()), log).Serve(lis)
 package httpapi

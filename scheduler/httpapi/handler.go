@@ -89,7 +89,7 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	}
 	mux.Handle("GET /metrics", metricsHandler(s))
 	mux.Handle("/", a.serve(unknownRoute))
-	return http.NewCrossOriginProtection().Handler(mux) // a website must not drain the stores of its visitor
+	return mux
 }
 
 func unknownRoute(r *http.Request) (any, error) {

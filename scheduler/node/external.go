@@ -48,7 +48,8 @@ var reconnect = grpc.ConnectParams{
 func (n *Node) openExternal(ctx context.Context, cfg *Config, options ...grpc.ServerOption) (_ *member, _ *grpc.Server, err error) {
 	n.client, err = clientv3.New(clientv3.Config{
 		Endpoints: cfg.EtcdEndpoints, TLS: cfg.TLS.Config(), Logger: zap.NewNop(), MaxCallSendMsgSize: maxRequestBytes,
-		DialKeepAliveTime: pingInterval, DialKeepAliveTimeout: pingTimeout, DialOptions: []grpc.DialOption{grpc.WithConnectParams(reconnect)},
+		DialKeepAliveTime: pingInterval, DialKeepAliveTimeout: pingTimeout,
+		DialOptions: append(cfg.TLS.DialOptions(), grpc.WithConnectParams(reconnect), grpc.WithNoProxy()),
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: correct --etcd-endpoints", err)

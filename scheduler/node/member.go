@@ -71,7 +71,7 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 	defer cancel()
 	res, err := m.client.Get(ctx, key, options...)
 	if err != nil {
-		return nil, fmt.Errorf("read from etcd (%w): check that a majority of its members runs", err)
+		return nil, etcdError("read from etcd", err)
 	}
 	return res, nil
 }
@@ -80,6 +80,18 @@ func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOpti
 func (m *member) hasTiDB(ctx context.Context) (bool, error) {
 	res, err := m.get(ctx, "/tidb/ddl/global_schema_version")
 	return err == nil && res.Count > 0, err
+}
+
+// etcdError adds the remedy to an error of etcd.
+func etcdError(what string, err error) error {
+	remedy := "check that a majority of its members runs"
+	switch {
+	case errors.Is(err, rpctypes.ErrNoSpace):
+		remedy = "delete the keys that fill it, then run etcdctl compact, etcdctl defrag and etcdctl alarm disarm at this scheduler's address"
+	case errors.Is(err, rpctypes.ErrCorrupt):
+		remedy = "replace the member that etcdctl alarm list names, then run etcdctl alarm disarm at this scheduler's address"
+	}
+	return fmt.Errorf("%s (%w): %s", what, err, remedy)
 }
 
 // memberID returns an id as etcdctl prints it.
@@ -158,12 +170,12 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 	start := m.now()
 	lease, err := m.client.Grant(ctx, m.ttlSeconds)
 	if err != nil {
-		return nil, fmt.Errorf("get a lease from etcd: %w", err)
+		return nil, etcdError("get a lease from etcd", err)
 	}
 	res, err := m.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", revision)).
 		Then(clientv3.OpPut(leaderKey, m.name, clientv3.WithLease(lease.ID))).Commit()
 	if err != nil {
-		return nil, fmt.Errorf("write to etcd: %w", err)
+		return nil, etcdError("write to etcd", err)
 	}
 	if !res.Succeeded {
 		return nil, nil // another member was faster; the lease expires
@@ -256,7 +268,7 @@ func (l *leadership) Save(records map[string][]byte) error {
 	res, err := l.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)).Then(writes...).Commit()
 	if err != nil {
 		l.stop()
-		return fmt.Errorf("write to etcd: %w", err)
+		return etcdError("write to etcd", err)
 	}
 	if !res.Succeeded {
 		l.stop()

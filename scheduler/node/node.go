@@ -37,6 +37,7 @@ type Config struct {
 	Balance  balance.Options
 	Logger   *slog.Logger // nil: no log
 
+	AllowedHosts  []string // names by which HTTP clients reach Listener, beside the advertised ones
 	EtcdEndpoints []string // URLs of an external etcd cluster; empty: etcd is embedded
 
 	DataDir             string    // required for an embedded etcd; created if it doesn't exist
@@ -107,14 +108,14 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	reflection.Register(g)
-	n.server, err = server.New(ctx, server.Options{
+	n.server = server.Start(server.Options{
 		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
 	})
-	if err != nil {
+	n.serve(&cfg) // first, because no scheduler can lead until an administrator has cleared an alarm of etcd at this port
+	if err := n.server.AwaitLeader(ctx); err != nil {
 		return nil, err
 	}
-	n.serve(&cfg)
 	return n, nil
 }
 

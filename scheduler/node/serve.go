@@ -3,8 +3,8 @@
 package node
 
 import (
-	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/soheilhy/cmux"
@@ -22,10 +22,12 @@ func (n *Node) serve(cfg *Config) {
 	port := cmux.New(cfg.TLS.Listener(cfg.Listener))
 	port.SetReadTimeout(listener.HandshakeTimeout)
 	forGRPC, forHTTP := port.Match(cmux.HTTP2()), port.Match(cmux.HTTP1Fast(http.MethodPatch))
-	n.http = &http.Server{
-		Handler: httpapi.New(n.server, cfg.TLS.Transport()), ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelWarn),
-		ReadTimeout: httpTimeout, WriteTimeout: httpTimeout,
+	hosts := slices.Clone(cfg.AllowedHosts)
+	for _, u := range cfg.AdvertiseClientURLs {
+		hosts = append(hosts, u.Hostname())
 	}
+	n.http = listener.NewHTTPServer(httpapi.New(n.server, cfg.TLS.Transport()), cfg.Logger, hosts...)
+	n.http.ReadTimeout, n.http.WriteTimeout = httpTimeout, httpTimeout
 	// All three end when the listener fails or is closed. The gRPC server knows which of the two has happened.
 	go func() { _ = port.Serve() }()
 	go func() { _ = n.http.Serve(forHTTP) }()

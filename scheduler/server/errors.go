@@ -18,30 +18,30 @@ import (
 
 // header returns the header of a successful response.
 func (s *Server) header() *pdpb.ResponseHeader {
-	return &pdpb.ResponseHeader{ClusterId: s.clusterID}
+	return &pdpb.ResponseHeader{ClusterId: s.ClusterID()}
 }
 
 // checkCluster refuses a request for another cluster. PD's clients recognise the text.
 func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
-	if s.ctx.Err() != nil {
+	if s.ctx.Err() != nil || s.ClusterID() == 0 {
 		return toStatus(ErrNotLeader)
 	}
-	if h.GetClusterId() != s.clusterID {
+	if h.GetClusterId() != s.ClusterID() {
 		s.logOtherCluster(h.GetClusterId())
 		return status.Error(codes.FailedPrecondition, fmt.Sprintf(
 			"mismatch cluster id, need %d but got %d: this is the scheduler of another cluster",
-			s.clusterID, h.GetClusterId()))
+			s.ClusterID(), h.GetClusterId()))
 	}
 	return nil
 }
 
 // logOtherCluster logs the first request for another cluster. That cluster's scheduler may have run at this address and lost its data.
 func (s *Server) logOtherCluster(id uint64) {
-	if id == 0 || id == s.clusterID || s.otherCluster.Swap(id) == id {
+	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() || s.otherCluster.Swap(id) == id {
 		return
 	}
 	s.log.Warn(fmt.Sprintf("a store or client of cluster %d has called the scheduler of cluster %d: correct its address; or, if "+
-		"the scheduler of cluster %d has lost its data, restart it with --recover-cluster %d", id, s.clusterID, id, id))
+		"the scheduler of cluster %d has lost its data, restart it with --recover-cluster %d", id, s.ClusterID(), id, id))
 }
 
 // reply returns a header for an error about the cluster, and a gRPC status for any other error.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"tinykv/kv/region"
 	"tinykv/proto/pdpb"
@@ -88,7 +87,7 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	}
 	s := &leader{
 		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, now: opts.Now, metrics: m, settings: found.settings,
-		dial:       append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts.DialOptions...),
+		dial:       opts.DialOptions,
 		timestamps: newTimestamps(l, opts, int64(found.timestamp.Bound)), safePoints: &safePoints{records: l, SafePoints: found.safePoints},
 		cluster: c, balancer: balance.New(balancing, opts.Now().UnixMilli()), stores: map[uint64]responses{},
 		ids:            cluster.NewIDs(found.ids.Bound, 0),

@@ -4,6 +4,7 @@ package server
 
 import (
 	"context"
+	"errors"
 
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
@@ -14,8 +15,13 @@ import (
 func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	s.logOtherCluster(req.GetHeader().GetClusterId())
 	members, leader, err := s.opts.Member.Members(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, toStatus(err)
+	case s.ClusterID() == 0 || leader == nil && s.noElection.Load() != nil:
+		return nil, toStatus(s.noLeader(errors.New("the schedulers are starting")))
+	case leader != nil:
+		s.noElection.Store(nil) // a follower's campaign returns only when it leads
 	}
 	res := &pdpb.GetMembersResponse{Header: s.header()}
 	for i := range members {
@@ -51,6 +57,6 @@ func (s *Server) GetClusterConfig(
 	replicas := l.balancer.Options().Replicas
 	l.mu.RUnlock()
 	return &pdpb.GetClusterConfigResponse{
-		Header: s.header(), Cluster: &metapb.Cluster{Id: s.clusterID, MaxPeerCount: uint32(replicas)},
+		Header: s.header(), Cluster: &metapb.Cluster{Id: s.ClusterID(), MaxPeerCount: uint32(replicas)},
 	}, nil
 }

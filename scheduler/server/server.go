@@ -28,6 +28,8 @@ import (
 const (
 	// campaignPause is the time between two attempts to lead, if one fails, and between two checks for another leader at startup.
 	campaignPause = 50 * time.Millisecond
+	// warningInterval is the time between two log lines about failed campaigns.
+	warningInterval = 10 * time.Second
 	// drainLimit bounds how long Close waits for calls in flight. Some, such as etcd's watches, never end by themselves.
 	drainLimit = time.Second
 )
@@ -62,27 +64,40 @@ type Options struct {
 type Server struct {
 	pdpb.UnimplementedPDServer
 
-	opts      Options
-	clusterID uint64
-	log       *slog.Logger
-	grpc      *grpc.Server
-	metrics   *metrics
+	opts    Options
+	log     *slog.Logger
+	grpc    *grpc.Server
+	metrics *metrics
 
+	clusterID    atomic.Uint64          // 0: no scheduler has led since the start
 	leader       atomic.Pointer[leader] // nil: this server does not lead
+	noElection   atomic.Pointer[error]  // why the last campaign has failed; nil: it hasn't
 	otherCluster atomic.Uint64          // the last cluster for which this scheduler got a request by mistake
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
 	closeOnce  sync.Once
 	campaigner sync.WaitGroup
-	failed     chan error // has capacity 1: why this server can't lead
-	stopped    error      // the error from stopping the last leadership; read it after campaigner is done
+	led        chan struct{} // closed when this server leads for the first time
+	failed     chan struct{} // closed when this server can never lead
+	failure    error         // why; read it after failed is closed
+	stopped    error         // the error from stopping the last leadership; read it after campaigner is done
 }
 
-// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. It fails if a record is damaged or ctx
-// ends. The error is one line with the remedy.
+// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Its errors are those of AwaitLeader.
 func New(ctx context.Context, opts Options) (*Server, error) {
-	s := &Server{opts: opts.withDefaults(), metrics: newMetrics(), failed: make(chan error, 1)}
+	s := Start(opts)
+	if err := s.AwaitLeader(ctx); err != nil {
+		_ = s.Close(context.WithoutCancel(ctx)) // err is the cause
+		return nil, err
+	}
+	return s, nil
+}
+
+// Start returns a server that campaigns, and doesn't listen yet. It refuses its own calls until it leads or AwaitLeader has
+// returned. The other services of Options.GRPC need no leader.
+func Start(opts Options) *Server {
+	s := &Server{opts: opts.withDefaults(), metrics: newMetrics(), led: make(chan struct{}), failed: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.log, s.grpc = s.opts.Logger, s.opts.GRPC
 	if s.grpc == nil {
@@ -91,13 +106,8 @@ func New(ctx context.Context, opts Options) (*Server, error) {
 	}
 	pdpb.RegisterPDServer(s.grpc, s)
 	s.registerResourceGroups()
-	leads := make(chan uint64, 1)
-	s.campaigner.Go(func() { s.campaign(leads) })
-	if err := s.awaitLeader(ctx, leads); err != nil {
-		_ = s.Close(context.WithoutCancel(ctx)) // err is the cause
-		return nil, err
-	}
-	return s, nil
+	s.campaigner.Go(s.campaign)
+	return s
 }
 
 func (o Options) withDefaults() Options {
@@ -118,17 +128,17 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// awaitLeader learns the id of the cluster, from the records of whichever scheduler leads. For a recovery, it waits until this
-// server leads.
-func (s *Server) awaitLeader(ctx context.Context, leads <-chan uint64) error {
+// AwaitLeader learns the id of the cluster, from the records of whichever scheduler leads. For a recovery, it waits until this
+// server leads. It fails if a record is damaged or ctx ends. The error is one line with the remedy.
+func (s *Server) AwaitLeader(ctx context.Context) error {
 	for {
 		select {
-		case s.clusterID = <-leads:
+		case <-s.led:
 			return nil
-		case err := <-s.failed:
-			return err
+		case <-s.failed:
+			return s.failure
 		case <-ctx.Done():
-			return fmt.Errorf("no scheduler leads: %w", context.Cause(ctx))
+			return s.noLeader(context.Cause(ctx))
 		case <-time.After(campaignPause):
 		}
 		if s.opts.Recover != nil {
@@ -138,38 +148,53 @@ func (s *Server) awaitLeader(ctx context.Context, leads <-chan uint64) error {
 			continue
 		}
 		if found, err := loadRecords(ctx, s.opts.Member); err == nil && found.meta.ClusterID != 0 {
-			s.clusterID = found.meta.ClusterID
+			s.clusterID.Store(found.meta.ClusterID)
 			return checkAPI(found.meta, s.opts.API)
 		}
 	}
 }
 
-// campaign leads whenever this member is elected, until the server closes. When it leads for the first time, it sends the cluster
-// id on leads.
-func (s *Server) campaign(leads chan<- uint64) {
+// noLeader returns an error that says why no scheduler leads. If no campaign has failed, that is the given cause.
+func (s *Server) noLeader(cause error) error {
+	if last := s.noElection.Load(); last != nil {
+		cause = *last
+	}
+	return fmt.Errorf("no scheduler leads: %w", cause)
+}
+
+// campaign leads whenever this member is elected, until the server closes.
+func (s *Server) campaign() {
+	var logged time.Time
+	hasLed := sync.OnceFunc(func() { close(s.led) })
+	retry := func(err error) {
+		s.noElection.Store(&err)
+		if s.ctx.Err() == nil && time.Since(logged) >= warningInterval {
+			logged = time.Now()
+			s.log.Warn("scheduler cannot lead", "err", err)
+		}
+		sleep(s.ctx, campaignPause)
+	}
 	for s.ctx.Err() == nil {
 		leadership, err := s.opts.Member.Campaign(s.ctx)
 		if err != nil {
-			s.log.Debug("no election", "err", err)
-			sleep(s.ctx, campaignPause)
+			retry(err)
 			continue
 		}
 		l, err := newLeader(s.ctx, leadership, &s.opts, s.metrics)
 		if err != nil {
 			leadership.Resign(context.WithoutCancel(s.ctx))
 			if errors.As(err, &invalidRecords{}) {
-				s.failed <- err
+				s.failure = err
+				close(s.failed)
 				return
 			}
-			s.log.Warn("scheduler was elected, but could not lead", "err", err)
-			sleep(s.ctx, campaignPause)
+			retry(err)
 			continue
 		}
+		s.clusterID.Store(l.clusterID)
+		s.noElection.Store(nil)
 		s.leader.Store(l)
-		if leads != nil {
-			leads <- l.clusterID // this leadership may have ended before New looks at it
-			leads = nil
-		}
+		hasLed()
 		select {
 		case <-l.Done():
 			s.log.Warn("scheduler no longer leads")
@@ -214,10 +239,10 @@ func (s *Server) Serve(lis net.Listener) error {
 			return fmt.Errorf("serve the scheduler on %s: %w", lis.Addr(), err)
 		}
 		return nil
-	case err := <-s.failed:
+	case <-s.failed:
 		s.grpc.Stop()
 		<-served
-		return err
+		return s.failure
 	}
 }
 
@@ -244,5 +269,5 @@ func (s *Server) Close(ctx context.Context) error {
 	return err
 }
 
-// ClusterID returns the cluster id, which is never 0.
-func (s *Server) ClusterID() uint64 { return s.clusterID }
+// ClusterID returns the cluster id, which is never 0 after AwaitLeader.
+func (s *Server) ClusterID() uint64 { return s.clusterID.Load() }

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/sys/dial"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/pdpb"
@@ -165,7 +165,7 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	conn, err := grpc.NewClient(leader.Store.Address, l.dial...)
+	conn, err := dial.GRPC(leader.Store.Address, l.dial...)
 	if err != nil {
 		return nil, err
 	}

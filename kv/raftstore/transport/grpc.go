@@ -6,17 +6,16 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/sys/dial"
 	"tinykv/proto/storepb"
 )
 
@@ -39,17 +38,12 @@ func (n *grpcNetwork) leave(*Transport) {}
 // dial prepares a connection; the first call on it connects. A connection that fails is not used again, because the address of
 // the store may have changed. So gRPC's own backoff never applies.
 func (n *grpcNetwork) dial(addr string) (*grpc.ClientConn, error) {
-	dialer := net.Dialer{}
 	options := append([]grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-			return dialer.DialContext(ctx, "tcp", addr)
-		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 	}, n.options...)
-	conn, err := grpc.NewClient("passthrough:///"+addr, options...)
+	conn, err := dial.GRPC(addr, options...)
 	if err != nil {
 		return nil, fmt.Errorf("address %q: %w", addr, err)
 	}

@@ -10,8 +10,9 @@
 //
 //  1. A listener passes on a client's bytes only if the client has a certificate that the certificate authority (CA) has signed.
 //  2. A client sends a request only if the server has such a certificate for the host that the client has dialed.
+//  3. Each new connection uses what the files contain at that time, as in etcd; or their last good content, if they can't be used.
 //
-// All certificates of the CA have the same rights. There is no list of revoked certificates, and a process reads its files once.
+// All certificates of the CA have the same rights. There is no list of revoked certificates.
 //
 // # Example
 //

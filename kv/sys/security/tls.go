@@ -3,14 +3,16 @@
 package security
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,6 +22,8 @@ import (
 
 // idleTimeout is how long an HTTP connection stays open for the next request.
 const idleTimeout = time.Minute
+
+var plainTransport = &http.Transport{IdleConnTimeout: idleTimeout}
 
 // Files are paths of PEM files: the certificates of the CAs that a process trusts, its own certificate, and its private key.
 type Files struct{ CAPath, CertPath, KeyPath string }
@@ -34,7 +38,8 @@ func (f *Files) AddFlags(flags *pflag.FlagSet) {
 // TLS secures connections. Its methods may be called from any goroutine, and on nil.
 type TLS struct {
 	files     Files
-	config    *tls.Config // for both ends of a connection
+	last      atomic.Pointer[certificates] // the last good content of the files
+	hosts     sync.Map                     // the arguments of CheckHost
 	transport *http.Transport
 }
 
@@ -46,54 +51,33 @@ func (f Files) Load() (*TLS, error) {
 	if f.CAPath == "" || f.CertPath == "" || f.KeyPath == "" {
 		return nil, errors.New("TLS needs --ca-path, --cert-path and --key-path: set all three")
 	}
-	text, err := os.ReadFile(f.CAPath)
-	if err != nil {
-		return nil, fmt.Errorf("%w: correct --ca-path", err)
+	t := &TLS{files: f}
+	if _, err := t.reload(); err != nil {
+		return nil, err
 	}
-	trusted := x509.NewCertPool()
-	if !trusted.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s contains no certificate in PEM format: correct --ca-path", f.CAPath)
-	}
-	own, err := tls.LoadX509KeyPair(f.CertPath, f.KeyPath)
-	if err != nil {
-		return nil, fmt.Errorf("%w: correct --cert-path or --key-path", err)
-	}
-	t := &TLS{files: f, config: &tls.Config{
-		Certificates: []tls.Certificate{own}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: tls.RequireAndVerifyClientCert,
+	t.transport = &http.Transport{IdleConnTimeout: idleTimeout, DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return (&tls.Dialer{Config: t.Config()}).DialContext(ctx, network, addr)
 	}}
-	t.transport = &http.Transport{TLSClientConfig: t.Config(), IdleConnTimeout: idleTimeout}
-	if err := t.verify(x509.ExtKeyUsageClientAuth, ""); err != nil {
-		return nil, fmt.Errorf("servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
-			f.CertPath, err, f.CAPath)
-	}
 	return t, nil
 }
 
-// CheckHost returns an error if clients that dial host would refuse the certificate.
+// CheckHost returns an error if clients that dial host would refuse the certificate. Renewed files must pass the same check.
 func (t *TLS) CheckHost(host string) error {
 	if t == nil {
 		return nil
 	}
-	if err := t.verify(x509.ExtKeyUsageServerAuth, host); err != nil {
+	err := t.checkHost(t.last.Load(), host)
+	if err == nil {
+		t.hosts.Store(host, true)
+	}
+	return err
+}
+
+func (t *TLS) checkHost(c *certificates, host string) error {
+	if _, err := c.verify(x509.ExtKeyUsageServerAuth, host); err != nil {
 		return fmt.Errorf("clients would refuse %s (%w): use a certificate for serverAuth that names %s", t.files.CertPath, err, host)
 	}
 	return nil
-}
-
-// verify checks the certificate of this process as the other end of a connection does.
-func (t *TLS) verify(usage x509.ExtKeyUsage, host string) error {
-	own, intermediates := t.config.Certificates[0], x509.NewCertPool()
-	for _, der := range own.Certificate[1:] {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
-		intermediates.AddCert(c)
-	}
-	_, err := own.Leaf.Verify(x509.VerifyOptions{
-		Roots: t.config.RootCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, DNSName: host,
-	})
-	return err
 }
 
 // Files returns the files that t was loaded from.
@@ -104,12 +88,16 @@ func (t *TLS) Files() Files {
 	return t.files
 }
 
-// Config returns a new configuration for package tls, or nil.
+// Config reads the files, and returns a configuration for either end of a connection, or nil.
 func (t *TLS) Config() *tls.Config {
 	if t == nil {
 		return nil
 	}
-	return t.config.Clone()
+	c, _ := t.reload() // Check reports the error
+	return &tls.Config{
+		Certificates: []tls.Certificate{c.own}, RootCAs: c.trusted, ClientCAs: c.trusted, ClientAuth: tls.RequireAndVerifyClientCert,
+		SessionTicketsDisabled: true, // a resumed session would outlive its certificate
+	}
 }
 
 // Scheme returns the scheme of URLs: https or http.
@@ -138,11 +126,13 @@ func (t *TLS) Listener(lis net.Listener) net.Listener {
 	if t == nil {
 		return lis
 	}
-	c := t.Config()
-	// With this order only gRPC clients get HTTP/2, because they offer nothing else. A port that serves gRPC and HTTP tells them
-	// apart by the protocol.
-	c.NextProtos = []string{"http/1.1", "h2"}
-	return tls.NewListener(lis, c)
+	return tls.NewListener(lis, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		c := t.Config()
+		// With this order only gRPC clients get HTTP/2, because they offer nothing else. A port that serves gRPC and HTTP tells them
+		// apart by the protocol.
+		c.NextProtos = []string{"http/1.1", "h2"}
+		return c, nil
+	}})
 }
 
 // DialOptions returns what a gRPC client needs in addition to the options of a plain connection.
@@ -150,13 +140,27 @@ func (t *TLS) DialOptions() []grpc.DialOption {
 	if t == nil {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(t.config))}
+	return []grpc.DialOption{grpc.WithTransportCredentials(reloading{credentials.NewTLS(t.Config()), t})}
 }
 
-// Transport returns the transport of HTTP clients, for URLs with Scheme.
+// reloading reads the files for each connection that gRPC makes.
+type reloading struct {
+	credentials.TransportCredentials
+	tls *TLS
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (r reloading) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return credentials.NewTLS(r.tls.Config()).ClientHandshake(ctx, authority, c)
+}
+
+// Clone implements credentials.TransportCredentials.
+func (r reloading) Clone() credentials.TransportCredentials { return r }
+
+// Transport returns the transport of HTTP clients, for URLs with Scheme. Like package dial, it uses no proxy.
 func (t *TLS) Transport() http.RoundTripper {
 	if t == nil {
-		return http.DefaultTransport
+		return plainTransport
 	}
 	return t.transport
 }

@@ -1,16 +1,30 @@
 package security
 
 import (
+	"bytes"
+	"context"
 	"crypto/tls"
 	"io"
 	"log"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"tinykv/kv/sys/dial"
 )
 
 func generate(t *testing.T, host string) *TLS {
@@ -48,7 +62,7 @@ func TestWithoutFilesConnectionsArePlain(t *testing.T) {
 
 func TestServerRefusesClientsWithoutACertificateOfItsCA(t *testing.T) {
 	ours := generate(t, "127.0.0.1")
-	for name, certificates := range map[string][]tls.Certificate{"none": nil, "another CA": generate(t, "127.0.0.1").config.Certificates} {
+	for name, certificates := range map[string][]tls.Certificate{"none": nil, "another CA": generate(t, "127.0.0.1").Config().Certificates} {
 		config := ours.Config()
 		config.Certificates = certificates
 		assert.Error(t, call(ours, &http.Transport{TLSClientConfig: config}), name)
@@ -83,4 +97,83 @@ func TestLoadSaysWhichFileIsWrong(t *testing.T) {
 func TestGenerateOverwritesNothing(t *testing.T) {
 	_, err := Generate(t.TempDir(), "a")
 	assert.ErrorContains(t, err, "name a new directory")
+}
+
+// replace copies the files of from over those of to.
+func replace(t *testing.T, to, from Files) {
+	t.Helper()
+	for target, source := range map[string]string{to.CAPath: from.CAPath, to.CertPath: from.CertPath, to.KeyPath: from.KeyPath} {
+		text, err := os.ReadFile(source)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(target, text, 0o600))
+	}
+}
+
+func TestNewConnectionsUseRenewedFiles(t *testing.T) {
+	server, client, renewed := generate(t, "127.0.0.1"), generate(t, "127.0.0.1"), generate(t, "127.0.0.1").Files()
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	g := grpc.NewServer()
+	grpc_health_v1.RegisterHealthServer(g, health.NewServer())
+	go func() { _ = g.Serve(server.Listener(lis)) }()
+	defer g.Stop()
+	options := client.DialOptions()
+	callGRPC := func() error {
+		conn, err := dial.GRPC(lis.Addr().String(), options...)
+		require.NoError(t, err)
+		defer conn.Close()
+		_, err = grpc_health_v1.NewHealthClient(conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{})
+		return err
+	}
+	require.Error(t, callGRPC(), "the two have different CAs")
+
+	replace(t, server.Files(), renewed)
+	replace(t, client.Files(), renewed)
+	assert.NoError(t, callGRPC())
+	assert.NoError(t, call(server, client.Transport()))
+}
+
+func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
+	for want, damage := range map[string]func(f Files){
+		"correct --cert-path or --key-path": func(f Files) { replace(t, f, Files{f.CAPath, generate(t, "a").Files().CertPath, f.KeyPath}) },
+		"correct --ca-path":                 func(f Files) { require.NoError(t, os.Remove(f.CAPath)) },
+		"that names 127.0.0.1":              func(f Files) { replace(t, f, generate(t, "another.example").Files()) },
+	} {
+		ours := generate(t, "127.0.0.1")
+		require.NoError(t, ours.CheckHost("127.0.0.1"))
+		damage(ours.Files())
+		assert.ErrorContains(t, ours.Check(), want)
+		assert.NoError(t, call(ours, ours.Transport()), want)
+	}
+}
+
+func TestCertificateWarnsBeforeItExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		ours := generate(t, "a")
+		expiry := func() time.Time {
+			registry := prometheus.NewRegistry()
+			registry.MustRegister(ours.Metrics()...)
+			families, err := registry.Gather()
+			require.NoError(t, err)
+			return time.Unix(int64(families[0].GetMetric()[0].GetGauge().GetValue()), 0)
+		}
+		end := expiry()
+		assert.WithinDuration(t, time.Now().AddDate(1, 0, 0), end, day)
+		time.Sleep(time.Until(end) - 31*day)
+		require.NoError(t, ours.Check())
+
+		time.Sleep(2 * day)
+		var logged bytes.Buffer
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		ours.Watch(ctx, slog.New(slog.NewTextHandler(&logged, nil)))
+		assert.Equal(t, 1, strings.Count(logged.String(), "expires on"), logged.String())
+
+		time.Sleep(30 * day)
+		assert.ErrorContains(t, ours.Check(), "has expired")
+		replace(t, ours.Files(), generate(t, "a").Files())
+		assert.NoError(t, ours.Check())
+		assert.Greater(t, expiry(), end)
+	})
 }

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
+	"tinykv/kv/sys/dial"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/storepb"
 )
@@ -23,7 +23,7 @@ type Client struct {
 
 // NewClient returns a client. find returns the address of the store that leads the first region.
 func NewClient(find func(context.Context) (addr string, err error), options ...grpc.DialOption) *Client {
-	return &Client{find: find, dial: append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, options...)}
+	return &Client{find: find, dial: options}
 }
 
 // Detect reports that a request waits for a lock of the transaction lockedBy, until ctx ends. Errors: lockwait.DeadlockError, if the
@@ -56,7 +56,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	if addr == c.addr {
 		return c.conn, nil
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, c.dial...)
+	conn, err := dial.GRPC(addr, c.dial...)
 	if err != nil {
 		return nil, err
 	}

@@ -14,5 +14,5 @@
 //
 // # Example
 //
-//	go http.Serve(lis, page.New(page.Config{Cluster: c, Scheduler: s, Run: run})) // lis listens on 127.0.0.1 only
+//	go listener.NewHTTPServer(page.New(page.Config{Cluster: c, Scheduler: s, Run: run}), nil).Serve(lis) // on 127.0.0.1 only
 package page

@@ -8,7 +8,6 @@ import (
 	"embed"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -64,21 +63,9 @@ func New(cfg Config) http.Handler {
 	})
 	mux.HandleFunc("GET /events", cfg.events)
 	mux.HandleFunc("POST /run", cfg.run)
-	return protect(mux)
-}
-
-// protect refuses requests that other websites cause. A site whose name resolves to 127.0.0.1 (DNS rebinding) sends its own name as
-// Host. Without protect, other sites could also show the page in a frame, and send requests, though not read the responses.
-func protect(next http.Handler) http.Handler {
-	sameOrigin := http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host, _, err := net.SplitHostPort(r.Host)
-		if err != nil || host != "127.0.0.1" && host != "localhost" {
-			http.Error(w, "open this page at http://127.0.0.1", http.StatusForbidden)
-			return
-		}
 		w.Header().Set("Content-Security-Policy", "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'")
-		sameOrigin.ServeHTTP(w, r)
+		mux.ServeHTTP(w, r)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/region"
+	"tinykv/kv/sys/listener"
 	"tinykv/kv/tools/play"
 	scheduler "tinykv/scheduler/client"
 	"tinykv/scheduler/server"
@@ -48,12 +49,12 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 
 // serve serves the page of a cluster. The command "fail" fails, others print their line.
 func (c *testCluster) serve(t *testing.T) *httptest.Server {
-	server := httptest.NewServer(New(Config{Cluster: c, Scheduler: c, Run: func(_ context.Context, line string) (string, error) {
+	server := httptest.NewServer(listener.NewHTTPServer(New(Config{Cluster: c, Scheduler: c, Run: func(_ context.Context, line string) (string, error) {
 		if line == "fail" {
 			return "", errors.New("it failed")
 		}
 		return line + "\n", nil
-	}}))
+	}}), nil).Handler)
 	t.Cleanup(server.Close)
 	return server
 }

@@ -1,0 +1,76 @@
+// What a process meets in the network of an office: a proxy, browsers, and certificates that are renewed.
+
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine/open"
+	"tinykv/kv/sys/security"
+)
+
+func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
+	t.Parallel()
+	proxied := program
+	proxied.Env = append(slices.Clone(program.Env), "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=")
+	// Go uses a proxy for this name: only the spelling "localhost" is exempt.
+	ready, err := run(t, proxied, append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")...).AwaitReady(step(t))
+	require.NoError(t, err)
+	for _, command := range [][]string{{"put", "a", "1"}, {"status"}} {
+		shell := run(t, proxied, append([]string{"shell", "--scheduler", ready["scheduler"]}, command...)...)
+		assert.Zero(t, awaitExit(t, shell), shell.Log())
+	}
+}
+
+func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
+	t.Parallel()
+	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")...).AwaitReady(step(t))
+	require.NoError(t, err)
+	for _, url := range []string{ready["status"] + "/config", ready["scheduler"] + "/pd/api/v1/config"} {
+		refused := func(host, origin string) bool {
+			req, err := http.NewRequestWithContext(step(t), http.MethodPost, "http://"+url, nil)
+			require.NoError(t, err)
+			req.Host, req.Header["Origin"] = host, []string{"http://" + origin}
+			res, err := http.DefaultClient.Do(req)
+			require.NoError(t, err)
+			defer res.Body.Close()
+			return res.StatusCode == http.StatusForbidden
+		}
+		assert.True(t, refused("127.0.0.1", "evil.example"), "another origin at %s", url)
+		assert.True(t, refused("evil.example", "evil.example"), "a name that was rebound to %s", url)
+		assert.False(t, refused("kv.example", "kv.example"), "an allowed name at %s", url)
+	}
+}
+
+func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "tls")
+	files, err := security.Generate(dir, "127.0.0.1")
+	require.NoError(t, err)
+	flags := []string{"--ca-path", files.CAPath, "--cert-path", files.CertPath, "--key-path", files.KeyPath}
+	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), flags...)...).AwaitReady(step(t))
+	require.NoError(t, err)
+
+	require.NoError(t, os.RemoveAll(dir))
+	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
+	require.NoError(t, err)
+	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})...)
+	assert.Zero(t, awaitExit(t, shell), shell.Log())
+
+	tls, err := files.Load()
+	require.NoError(t, err)
+	res, err := (&http.Client{Transport: tls.Transport()}).Get("https://" + ready["status"] + "/metrics")
+	require.NoError(t, err)
+	defer res.Body.Close()
+	metrics, err := io.ReadAll(res.Body)
+	require.NoError(t, err)
+	assert.Contains(t, string(metrics), "tinykv_certificate_expiry_timestamp_seconds ")
+}

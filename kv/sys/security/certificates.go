@@ -1,0 +1,136 @@
+// The content of the files: reading it again, and warning before it expires.
+
+package security
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+const (
+	// warningTime is how long before its end a certificate causes a warning. A certificate of a short life causes one in its last
+	// fifth, which is after the usual renewal at two thirds.
+	warningTime = 30 * 24 * time.Hour
+	// checkInterval is the time between two checks of the files, and logInterval between two equal warnings.
+	checkInterval, logInterval = 10 * time.Second, time.Hour
+)
+
+// certificates is what the files have contained at one time.
+type certificates struct {
+	own     tls.Certificate
+	trusted *x509.CertPool
+	first   *x509.Certificate // expires first, of own and the CAs above it
+}
+
+// read returns an error if other processes would refuse the certificate.
+func (f Files) read() (*certificates, error) {
+	text, err := os.ReadFile(f.CAPath)
+	if err != nil {
+		return nil, fmt.Errorf("%w: correct --ca-path", err)
+	}
+	c := &certificates{trusted: x509.NewCertPool()}
+	if !c.trusted.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s contains no certificate in PEM format: correct --ca-path", f.CAPath)
+	}
+	if c.own, err = tls.LoadX509KeyPair(f.CertPath, f.KeyPath); err != nil {
+		return nil, fmt.Errorf("%w: correct --cert-path or --key-path", err)
+	}
+	chain, err := c.verify(x509.ExtKeyUsageClientAuth, "")
+	if err != nil {
+		return nil, fmt.Errorf("servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
+			f.CertPath, err, f.CAPath)
+	}
+	for _, link := range chain {
+		if c.first == nil || link.NotAfter.Before(c.first.NotAfter) {
+			c.first = link
+		}
+	}
+	return c, nil
+}
+
+// verify checks the certificate of this process as the other end of a connection does. It returns the chain to a CA.
+func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Certificate, error) {
+	intermediates := x509.NewCertPool()
+	for _, der := range c.own.Certificate[1:] {
+		link, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, err
+		}
+		intermediates.AddCert(link)
+	}
+	chains, err := c.own.Leaf.Verify(x509.VerifyOptions{
+		Roots: c.trusted, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, DNSName: host,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return chains[0], nil
+}
+
+// reload reads the files again. If they can't be used, as in the middle of a renewal, it returns the last good content, and why.
+func (t *TLS) reload() (*certificates, error) {
+	c, err := t.files.read()
+	for host := range t.hosts.Range {
+		if err == nil {
+			err = t.checkHost(c, host.(string))
+		}
+	}
+	if err != nil {
+		return t.last.Load(), err
+	}
+	t.last.Store(c)
+	return c, nil
+}
+
+// Check returns what an administrator must do about the files, or nil: a certificate ends soon, or new files can't be used.
+func (t *TLS) Check() error {
+	if t == nil {
+		return nil
+	}
+	c, err := t.reload()
+	end := c.first.NotAfter
+	switch left := time.Until(end); {
+	case left <= 0:
+		return fmt.Errorf("the certificate %q has expired on %s, and new connections fail: renew the files of --cert-path and --ca-path",
+			c.first.Subject.CommonName, end.Format(time.RFC3339))
+	case err != nil:
+		return fmt.Errorf("the process keeps its old certificate, because %w", err)
+	case left < min(warningTime, end.Sub(c.first.NotBefore)/5):
+		return fmt.Errorf("the certificate %q expires on %s: renew the files of --cert-path and --ca-path; no restart is needed",
+			c.first.Subject.CommonName, end.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// Watch logs the errors of Check until ctx ends.
+func (t *TLS) Watch(ctx context.Context, log *slog.Logger) {
+	var last string
+	var logged time.Time
+	for t != nil && ctx.Err() == nil {
+		if err := t.Check(); err != nil && (err.Error() != last || time.Since(logged) >= logInterval) {
+			last, logged = err.Error(), time.Now()
+			log.Warn(last)
+		}
+		select {
+		case <-time.After(checkInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Metrics returns the time at which the certificate expires, or nothing without TLS.
+func (t *TLS) Metrics() []prometheus.Collector {
+	if t == nil {
+		return nil
+	}
+	return []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "tinykv_certificate_expiry_timestamp_seconds", Help: "When the certificate of this process or of its CA expires.",
+	}, func() float64 { return float64(t.last.Load().first.NotAfter.Unix()) })}
+}

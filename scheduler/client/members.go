@@ -1,0 +1,48 @@
+// Following the members of the scheduler group, which may all be replaced while a client runs.
+
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tinykv/proto/pdpb"
+)
+
+// membersInterval is shorter than the five seconds that etcd demands between the start of a member and the next change. So a client
+// knows each new member before the next old one is removed.
+const membersInterval = 3 * time.Second
+
+// followMembers asks the leader for the members until the Client closes. Without it, a client would ask only after its leader has
+// failed, when no address that it knows may be left.
+func (c *Client) followMembers() {
+	for sleep(c.ctx, membersInterval) {
+		if c.ClusterID() == 0 {
+			continue // no call has connected the Client yet
+		}
+		ctx, cancel := context.WithTimeout(c.ctx, attemptTimeout)
+		_, _ = c.discover(ctx) // calls report a failure
+		cancel()
+	}
+}
+
+// setMembers replaces the addresses of former members. Those from Options stay: they may be other names of members. The addresses
+// that remain keep their order. It needs mu.
+func (c *Client) setMembers(members []*pdpb.Member) {
+	var current []string
+	for _, a := range c.opts.Addrs {
+		current = append(current, hostPort(a))
+	}
+	for _, m := range members {
+		for _, u := range m.GetClientUrls() {
+			current = append(current, hostPort(u))
+		}
+	}
+	c.addrs = slices.DeleteFunc(c.addrs, func(a string) bool { return !slices.Contains(current, a) })
+	for _, a := range current {
+		if !slices.Contains(c.addrs, a) {
+			c.addrs = append(c.addrs, a)
+		}
+	}
+}
