@@ -85,6 +85,10 @@ var directions = map[string][]string{
 	"kv/client/percolator":      {"kv/txn/mvcc", "kv/txn"},
 	"kv/sim/txntest":            {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn", "raft/rafttest"},
 
+	"kv/coprocessor/table": {"kv/txn/mvcc/memcomparable"},
+	"kv/coprocessor/expr":  {"kv/coprocessor/table", "proto/tipb"},
+	"kv/coprocessor":       {"kv/coprocessor/...", "kv/engine", "kv/region", "kv/txn", "proto/tipb"},
+
 	"kv/raftstore/raftlog":         {"kv/engine", "raft"},
 	"kv/raftstore/raftlog/segment": {"kv/engine", "kv/raftstore/raftlog", "raft"},
 	"kv/raftstore/snapshot":        {"kv/sys/atomicfile", "kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/raftlog", "raft"},
@@ -97,7 +101,7 @@ var directions = map[string][]string{
 	"kv/raftstore/transport": {"kv/sys/dial", "kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb"},
 	"kv/raftstore":           {"kv/raftstore/command", "kv/engine", "kv/region/...", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "kv/raftstore/transport", "kv/sys/clock", "kv/sys/failpoint", "raft", "proto/..."},
 	"kv/node/standalone":     {"kv/engine", "kv/region/...", "proto/..."},
-	"kv/server":              {"kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
+	"kv/server":              {"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
 	"kv/client/routing":      {"kv/region"},
 	"kv/client":              {"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
 	"kv/tools/admin":         {"kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client"},
@@ -105,7 +109,7 @@ var directions = map[string][]string{
 	"kv/node":                {"kv/...", "raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/client", "scheduler/node"},
 	"kv/tools/play":          {"kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
 	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                     {"kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv":                     {"kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},

@@ -5,6 +5,7 @@
 //	go run ./kv shell                                                 talk to it
 //	go run ./kv play                                                  a cluster of three and a shell, on a temporary directory
 //	go run ./kv certs tls 127.0.0.1                                   certificates for a cluster with TLS
+//	go run ./kv blacklist                                             the SQL that prepares a TiDB for these stores
 //
 // This package has flags and commands only. The server is package node, the cluster of play is package play.
 package main
@@ -37,7 +38,7 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newPlayCommand())
+	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newBlacklistCommand(), newPlayCommand())
 	return root
 }
 

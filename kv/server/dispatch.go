@@ -110,6 +110,8 @@ func (s *Server) route(ctx context.Context, req *batchRequest) (proto.Message, e
 		return s.KvGC(ctx, cmd.GC)
 	case *tikvpb.BatchCommandsRequest_Request_DeleteRange:
 		return s.KvDeleteRange(ctx, cmd.DeleteRange)
+	case *tikvpb.BatchCommandsRequest_Request_Coprocessor:
+		return s.Coprocessor(ctx, cmd.Coprocessor)
 	case *tikvpb.BatchCommandsRequest_Request_Empty:
 		return &tikvpb.BatchCommandsEmptyResponse{TestId: cmd.Empty.GetTestId()}, nil
 	}

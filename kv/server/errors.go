@@ -27,6 +27,7 @@ import (
 	"tinykv/kv/raw"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	coprocessorpb "tinykv/proto/coprocessor"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
@@ -130,6 +131,12 @@ func setError(resp protoreflect.Message, err error, req any) {
 	key := keyError(err)
 	if key.GetAbort() != "" {
 		key.Abort = text
+	}
+	if r, ok := resp.Interface().(*coprocessorpb.Response); ok {
+		if r.Locked = key.GetLocked(); r.Locked == nil {
+			r.OtherError = text
+		}
+		return
 	}
 	inField := setText(resp, "error", text, key)
 	inField = setText(resp, "errors", text, key) || inField

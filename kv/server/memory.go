@@ -22,6 +22,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/server/codec"
+	coprocessorpb "tinykv/proto/coprocessor"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -81,6 +82,8 @@ func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context,
 		r = &reservation{keys: true, values: !req.GetKeyOnly()}
 	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest,
 		*kvrpcpb.ScanLockRequest, *kvrpcpb.MvccGetByKeyRequest, *kvrpcpb.MvccGetByStartTsRequest:
+		r = &reservation{keys: true, values: true}
+	case *coprocessorpb.Request: // its executors need memory even if its response is small
 		r = &reservation{keys: true, values: true}
 	case *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
 		r = &reservation{}

@@ -1,0 +1,183 @@
+// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects. TiDB merges those of all regions.
+//
+// They decide which plan runs, never what it returns. So it is acceptable that we count strings as different if their bytes are.
+
+package coprocessor
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/twmb/murmur3"
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+func runAnalyze(c *cursor, req Request) (proto.Message, error) {
+	var plan tipb.AnalyzeReq
+	if err := decodePlan(req.Plan, &plan); err != nil {
+		return nil, err
+	}
+	var seed uint64 // differs between regions
+	if len(req.Ranges) > 0 {
+		seed = murmur3.Sum64(req.Ranges[0].Start)
+	}
+	random := rand.New(rand.NewPCG(seed, req.Read.TS))
+	switch plan.Tp {
+	case tipb.AnalyzeType_TypeFullSampling:
+		return sampleRows(c, plan.ColReq, random)
+	case tipb.AnalyzeType_TypeIndex:
+		return analyzeKeys(c, plan.IdxReq, table.IndexPrefixSize)
+	case tipb.AnalyzeType_TypeCommonHandle:
+		return analyzeKeys(c, plan.IdxReq, table.RowPrefixSize)
+	case tipb.AnalyzeType_TypeColumn:
+		return sampleColumns(c, plan.ColReq, random)
+	case tipb.AnalyzeType_TypeMixed:
+		columns, err := sampleColumns(c, plan.ColReq, random)
+		if err != nil || c.rest != nil {
+			return &tipb.AnalyzeMixedResp{}, err
+		}
+		keys, err := analyzeKeys(newCursor(c.snap, req), plan.IdxReq, table.RowPrefixSize)
+		return &tipb.AnalyzeMixedResp{ColumnsResp: columns, IndexResp: keys}, err
+	}
+	return nil, fmt.Errorf("%w ANALYZE of type %v", expr.ErrUnsupported, plan.Tp)
+}
+
+// eachRow calls f with the encoded columns of each row. They are valid during the call.
+func eachRow(c *cursor, plan *tipb.AnalyzeColumnsReq, f func(key []byte, columns [][]byte)) error {
+	columns, err := columnsOf(plan.GetColumnsInfo())
+	if err != nil {
+		return err
+	}
+	decoder := table.RowDecoder{Columns: columns, PrimaryKey: plan.GetPrimaryColumnIds()}
+	encoded := make([][]byte, len(columns))
+	return c.each(func(key, value []byte) error {
+		row, err := decoder.Decode(key, value)
+		if err != nil {
+			return err
+		}
+		for i, d := range row {
+			encoded[i] = d.Append(encoded[i][:0])
+		}
+		f(key, encoded)
+		return nil
+	})
+}
+
+// sampleRows samples whole rows, and counts the values of each column and of each group of columns.
+func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
+	width := len(plan.GetColumnsInfo())
+	for _, g := range plan.GetColumnGroups() {
+		for _, i := range g.GetColumnOffsets() {
+			if i < 0 || i >= int64(width) {
+				return nil, fmt.Errorf("%w: column %d of %d", expr.ErrInvalid, i, width)
+			}
+		}
+	}
+	counters := make([]counter, width+len(plan.GetColumnGroups()))
+	sampler := sampler{size: plan.GetSampleSize(), rate: plan.GetSampleRate(), random: random}
+	collector := &tipb.RowSampleCollector{}
+	var joined []byte
+	err := eachRow(c, plan, func(_ []byte, columns [][]byte) {
+		collector.Count++
+		for i, value := range columns {
+			counters[i].add(value, plan.GetSketchSize())
+		}
+		for i, g := range plan.GetColumnGroups() {
+			joined = joined[:0]
+			for _, j := range g.GetColumnOffsets() {
+				joined = append(joined, columns[j]...)
+			}
+			counters[width+i].add(joined, plan.GetSketchSize())
+		}
+		if sampler.offer(columns); sampler.bytes >= responseBytes {
+			c.stop()
+		}
+	})
+	collector.Samples = sampler.samples
+	for _, counter := range counters {
+		collector.NullCounts = append(collector.NullCounts, counter.nulls)
+		collector.TotalSize = append(collector.TotalSize, counter.bytes)
+		collector.FmSketch = append(collector.FmSketch, counter.distinct())
+	}
+	return &tipb.AnalyzeColumnsResp{RowCollector: collector}, err
+}
+
+// sampleColumns is for statistics of version 1. An integer handle gets a histogram, and each other column samples and sketches.
+func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
+	infos, first := plan.GetColumnsInfo(), 0
+	if len(infos) > 0 && infos[0].GetPkHandle() {
+		first = 1
+	}
+	counters, samplers := make([]counter, len(infos)), make([]sampler, len(infos))
+	sketches, err := newCountMins(len(infos), plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
+	if err != nil {
+		return nil, err
+	}
+	for i := range samplers {
+		samplers[i] = sampler{size: plan.GetSampleSize(), random: random}
+	}
+	handles := newHistogram(plan.GetBucketSize())
+	err = eachRow(c, plan, func(key []byte, columns [][]byte) {
+		if first == 1 {
+			handles.add(handleInKey(key, infos[0]))
+		}
+		size := 0
+		for i := first; i < len(columns); i++ {
+			if counters[i].add(columns[i], plan.GetSketchSize()) {
+				samplers[i].offer(columns[i : i+1])
+				sketches[i].add(columns[i])
+			}
+			size += samplers[i].bytes
+		}
+		if size >= responseBytes {
+			c.stop()
+		}
+	})
+	resp := &tipb.AnalyzeColumnsResp{PkHist: handles.Histogram}
+	for i := first; i < len(infos); i++ {
+		collector := counters[i].collector()
+		collector.CmSketch = sketches[i].CMSketch
+		for _, sample := range samplers[i].samples {
+			collector.Samples = append(collector.Samples, sample.Row[0])
+		}
+		resp.Collectors = append(resp.Collectors, collector)
+	}
+	return resp, err
+}
+
+// handleInKey returns the integer handle of a row as a datum that sorts like it.
+func handleInKey(key []byte, column *tipb.ColumnInfo) []byte {
+	datum := append([]byte{byte(table.FlagInt)}, key[table.RowPrefixSize:]...)
+	if column.GetFlag()&table.UnsignedFlag != 0 {
+		datum[0], datum[1] = byte(table.FlagUint), datum[1]^0x80
+	}
+	return datum
+}
+
+// analyzeKeys makes a histogram of the datums that follow a prefix in the keys: of an index, or of a common handle.
+func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.AnalyzeIndexResp, error) {
+	sketches, err := newCountMins(1, plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
+	if err != nil {
+		return nil, err
+	}
+	var values counter
+	h := newHistogram(plan.GetBucketSize())
+	err = c.each(func(key, _ []byte) (err error) {
+		key = key[min(prefixSize, len(key)):]
+		rest := key
+		for range plan.GetNumColumns() {
+			if _, rest, err = table.Decode(rest); err != nil {
+				return err
+			}
+			sketches[0].add(key[:len(key)-len(rest)]) // a query may name only the first columns
+		}
+		h.add(key[:len(key)-len(rest)])
+		values.add(key[:len(key)-len(rest)], plan.GetSketchSize())
+		return nil
+	})
+	return &tipb.AnalyzeIndexResp{Hist: h.Histogram, Cms: sketches[0].CMSketch, Collector: values.collector()}, err
+}

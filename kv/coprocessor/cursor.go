@@ -1,0 +1,107 @@
+// The cursor: the pairs of several ranges, one at a time. It reads them in batches with txn.Scan, so it sees what KvScan sees.
+
+package coprocessor
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/txn"
+)
+
+const (
+	// firstBatch is small, because a LIMIT may need only a few pairs. Batches then double up to maxBatch pairs, or to about
+	// batchBytes if the pairs are large.
+	firstBatch, maxBatch = 8, 1024
+	batchBytes           = 1 << 20
+)
+
+type cursor struct {
+	snap       engine.Snapshot
+	read       txn.Read
+	descending bool // set it before the first call of next
+
+	ranges    []region.Range // what has yet to be fetched
+	batch     []txn.Pair     // fetched, and not returned yet
+	batchSize int            // of the next batch
+	last      []byte         // the key that was returned last
+
+	stopping bool   // see stop
+	rest     []byte // see Result
+}
+
+func newCursor(snap engine.Snapshot, req Request) *cursor {
+	return &cursor{snap: snap, read: req.Read, ranges: slices.Clone(req.Ranges), batchSize: firstBatch}
+}
+
+// stop makes the cursor end before the next pair. The executors above it then return what they hold, as at the end of the data.
+func (c *cursor) stop() { c.stopping = true }
+
+// next returns the next pair, or nil at the end. Errors: txn.KeyIsLockedError, those of the snapshot.
+func (c *cursor) next() (*txn.Pair, error) {
+	for len(c.batch) == 0 {
+		if len(c.ranges) == 0 {
+			return nil, nil
+		}
+		if err := c.fetch(); err != nil {
+			return nil, err
+		}
+	}
+	pair := &c.batch[0]
+	if c.stopping {
+		if c.rest = pair.Key; c.descending {
+			c.rest = c.last
+		}
+		return nil, nil
+	}
+	c.batch, c.last = c.batch[1:], pair.Key
+	return pair, pair.Err
+}
+
+// fetch reads a batch of the next range, and removes the part that it has read from the ranges.
+func (c *cursor) fetch() (err error) {
+	r, others := &c.ranges[0], c.ranges[1:]
+	options := txn.ScanOptions{Start: r.Start, End: r.End, Limit: uint32(c.batchSize)}
+	if c.descending {
+		r, others = &c.ranges[len(others)], c.ranges[:len(others)]
+		options.Start, options.End, options.Reverse = r.End, r.Start, true
+	}
+	c.batch, err = txn.Scan(c.snap, options, c.read)
+	switch {
+	case errors.Is(err, txn.ErrResultTooLarge) && c.batchSize > 1: // large rows follow small ones
+		c.batchSize = 1
+		return nil
+	case err != nil:
+		return err
+	case len(c.batch) < c.batchSize:
+		c.ranges = others
+		return nil
+	}
+	if last := c.batch[len(c.batch)-1].Key; c.descending {
+		r.End = last
+	} else {
+		r.Start = append(bytes.Clone(last), 0)
+	}
+	size := 0
+	for _, pair := range c.batch {
+		size += len(pair.Key) + len(pair.Value)
+	}
+	c.batchSize = min(2*c.batchSize, maxBatch, 1+c.batchSize*batchBytes/max(size, 1))
+	return nil
+}
+
+// each calls f for all remaining pairs. Errors: those of next and of f.
+func (c *cursor) each(f func(key, value []byte) error) error {
+	for {
+		pair, err := c.next()
+		if pair == nil || err != nil {
+			return err
+		}
+		if err := f(pair.Key, pair.Value); err != nil {
+			return err
+		}
+	}
+}

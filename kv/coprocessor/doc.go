@@ -1,0 +1,35 @@
+// Package coprocessor runs parts of TiDB's queries next to the data, so that results cross the network and not tables. Run is a
+// pure function from a snapshot and a plan to a response.
+//
+// A plan is a chain of iterators. Each asks the one below it for a row when it needs one (Graefe, "Volcano", 1994):
+//
+//	SELECT kind, SUM(price) FROM t WHERE price > 10 GROUP BY kind
+//
+//	TiDB       adds the sums of all regions
+//	             ▲  a row for each group
+//	───────────────────────────────────────────
+//	a store    aggregation   kind, SUM(price)     aggregation.go     (or topN, topn.go)
+//	             ▲
+//	           selection     price > 10           executor.go, package expr
+//	             ▲
+//	           scan          pairs become rows    executor.go, package table
+//	             ▲
+//	           cursor        txn.Scan             cursor.go
+//
+// Begin with select.go. doc/life-of-a-query.md follows a query through a running cluster.
+//
+// # Invariants
+//
+//  1. A response is right, or it is an error. What we don't implement is refused by name; BlacklistSQL keeps TiDB from sending it.
+//  2. A result is partial. TiDB merges the groups, sorts the top rows and applies the limit again, because a table has many
+//     regions. So an executor may always do less: return a group in several parts, or more rows than the limit. It does so when
+//     its memory is full, and when it doesn't know the order of a collation.
+//  3. Memory doesn't grow with the table. The cursor, each executor and the response have a bound in bytes.
+//  4. A response that ends early accounts for exactly the keys on one side of Result.Rest.
+//  5. No plan, key or row makes it panic.
+//
+// # What it leaves out
+//
+// TiKV evaluates a batch of rows at a time, column by column, and replies in that layout; that is several times faster. It also
+// supports TiDB's cache of responses, and several regions in one request. Package expr lists the functions that stay in TiDB.
+package coprocessor

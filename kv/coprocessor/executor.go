@@ -1,0 +1,138 @@
+// The executors that handle one row at a time: scan, selection, projection and limit.
+
+package coprocessor
+
+import (
+	"fmt"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+// An executor is an iterator over rows.
+type executor interface {
+	// next returns the next row, which is valid until the next call. ok is false after an error, and from the end on.
+	next() (row table.Row, ok bool, err error)
+}
+
+// scan returns the rows of a table or the entries of an index.
+type scan struct {
+	cursor *cursor
+	decode func(key, value []byte) (table.Row, error)
+}
+
+func newScan(c *cursor, step *tipb.Executor) (*stage, error) {
+	switch step.GetTp() {
+	case tipb.ExecType_TypeTableScan:
+		plan := step.GetTblScan()
+		columns, err := columnsOf(plan.GetColumns())
+		c.descending = plan.GetDesc()
+		decoder := &table.RowDecoder{Columns: columns, PrimaryKey: plan.GetPrimaryColumnIds()}
+		return &stage{executor: &scan{c, decoder.Decode}, width: len(columns)}, err
+	case tipb.ExecType_TypeIndexScan:
+		plan := step.GetIdxScan()
+		columns, err := columnsOf(plan.GetColumns())
+		c.descending = plan.GetDesc()
+		decoder := &table.IndexDecoder{Columns: columns}
+		return &stage{executor: &scan{c, decoder.Decode}, width: len(columns)}, err
+	}
+	return nil, fmt.Errorf("%w plans that begin with the executor %v", expr.ErrUnsupported, step.GetTp())
+}
+
+func (s *scan) next() (table.Row, bool, error) {
+	pair, err := s.cursor.next()
+	if pair == nil || err != nil {
+		return nil, false, err
+	}
+	row, err := s.decode(pair.Key, pair.Value)
+	return row, err == nil, err
+}
+
+func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
+	for _, info := range infos {
+		c := table.Column{ID: info.GetColumnId(), Handle: info.GetPkHandle(), Type: table.Type{
+			Code: info.GetTp(), Unsigned: info.GetFlag()&table.UnsignedFlag != 0, Collation: table.Collation(info.GetCollation()),
+		}}
+		if len(info.GetDefaultVal()) > 0 {
+			if c.Default, _, err = table.Decode(info.GetDefaultVal()); err != nil {
+				return nil, fmt.Errorf("the default of column %d: %w", c.ID, err)
+			}
+		}
+		columns = append(columns, c)
+	}
+	return columns, nil
+}
+
+// selection returns the rows for which all conditions hold.
+type selection struct {
+	input      executor
+	conditions []expr.Expr
+}
+
+func newSelection(input *stage, env *expr.Env, plan *tipb.Selection) (*stage, error) {
+	conditions, err := env.CompileAll(plan.GetConditions(), input.width)
+	return &stage{executor: &selection{input, conditions}, width: input.width}, err
+}
+
+func (s *selection) next() (table.Row, bool, error) {
+	for {
+		row, ok, err := s.input.next()
+		if !ok {
+			return nil, false, err
+		}
+		for i := 0; ok && i < len(s.conditions); i++ {
+			if ok, err = s.conditions[i].Holds(row); err != nil {
+				return nil, false, err
+			}
+		}
+		if ok {
+			return row, true, nil
+		}
+	}
+}
+
+// projection returns the values of some expressions for each row.
+type projection struct {
+	input executor
+	exprs []expr.Expr
+	row   table.Row // reused
+}
+
+func newProjection(input *stage, env *expr.Env, plan *tipb.Projection) (*stage, error) {
+	exprs, err := env.CompileAll(plan.GetExprs(), input.width)
+	return &stage{executor: &projection{input: input, exprs: exprs}, width: len(exprs)}, err
+}
+
+func (p *projection) next() (table.Row, bool, error) {
+	row, ok, err := p.input.next()
+	if !ok {
+		return nil, false, err
+	}
+	p.row, err = expr.EvalAll(p.row[:0], p.exprs, row)
+	return p.row, err == nil, err
+}
+
+// limit returns the first rows, and reads no others.
+type limit struct {
+	input executor
+	left  uint64
+}
+
+func newLimit(input *stage, plan *tipb.Limit) *stage {
+	if len(plan.GetPartitionBy()) > 0 {
+		return passAll(input)
+	}
+	return &stage{executor: &limit{input, plan.GetLimit()}, width: input.width}
+}
+
+func (l *limit) next() (table.Row, bool, error) {
+	if l.left == 0 {
+		return nil, false, nil
+	}
+	l.left--
+	return l.input.next()
+}
+
+// passAll replaces a step that only saves work for TiDB, which repeats it (invariant 2).
+func passAll(input *stage) *stage { return &stage{executor: input, width: input.width} }

@@ -1,0 +1,95 @@
+// Aggregate functions. A store computes their partial results, and TiDB merges those of all regions: it adds the counts and the
+// sums, and divides at the end for AVG.
+
+package expr
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/cockroachdb/apd/v3"
+
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+// Aggregate is a compiled aggregate function.
+type Aggregate struct {
+	kind tipb.ExprType
+	arg  Expr
+}
+
+// Partial is what an aggregate function knows of one group. The zero value is for no rows.
+type Partial struct {
+	count int64
+	value datum
+}
+
+// CompileAggregate is Compile for an aggregate function.
+func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) {
+	a := Aggregate{kind: node.GetTp()}
+	switch f, known := aggregates[a.kind]; {
+	case !known:
+		return a, notEvaluated(fmt.Sprintf("the aggregate function number %d", a.kind))
+	case !f.evaluated:
+		return a, notEvaluated("the aggregate function " + f.name)
+	case node.GetHasDistinct() || len(node.GetChildren()) != 1:
+		return a, fmt.Errorf("%w %s with DISTINCT or with %d arguments", ErrUnsupported, f.name, len(node.GetChildren()))
+	}
+	arg, err := env.Compile(node.GetChildren()[0], width)
+	switch {
+	case a.kind != tipb.ExprType_Sum && a.kind != tipb.ExprType_Avg:
+		a.arg = arg
+	case node.GetFieldType().GetTp() == table.TypeDecimal:
+		a.arg = arg.as(decimals)
+	default:
+		a.arg = arg.as(reals)
+	}
+	return a, err
+}
+
+// Argument returns the function's argument for a row. Errors: those of Expr.Eval.
+func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.Eval(row) }
+
+// Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we don't know the order.
+func (a *Aggregate) Merges() bool {
+	return a.kind != tipb.ExprType_Min && a.kind != tipb.ExprType_Max || a.arg.Ordered()
+}
+
+// Add adds an argument to p, and returns by how many bytes p has grown. Error: *Error.
+func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
+	if d.Kind == table.Null && a.kind != tipb.ExprType_First {
+		return 0, nil
+	}
+	p.count++
+	switch sums := a.kind == tipb.ExprType_Sum || a.kind == tipb.ExprType_Avg; {
+	case a.kind == tipb.ExprType_Count:
+	case sums && d.Kind == table.Float:
+		p.value = table.NewFloat(p.value.Float() + d.Float())
+	case sums:
+		if p.count == 1 {
+			p.value = table.NewDecimal(new(apd.Decimal))
+		}
+		if _, err = exact.Add(p.value.Decimal, p.value.Decimal, d.Decimal); err == nil {
+			_, err = fitDecimal(p.value.Decimal, p.value, "+", d)
+		}
+	case p.count == 1,
+		a.kind == tipb.ExprType_Min && a.arg.Compare(d, p.value) < 0,
+		a.kind == tipb.ExprType_Max && a.arg.Compare(d, p.value) > 0:
+		grown = len(d.Bytes) - len(p.value.Bytes)
+		d.Bytes = bytes.Clone(d.Bytes)
+		p.value = d
+	}
+	return grown, err
+}
+
+// AppendResult appends the partial result to a row: two columns for AVG, and otherwise one.
+func (a *Aggregate) AppendResult(row table.Row, p Partial) table.Row {
+	switch a.kind {
+	case tipb.ExprType_Count:
+		return append(row, table.NewInt(p.count))
+	case tipb.ExprType_Avg:
+		return append(row, table.NewInt(p.count), p.value)
+	}
+	return append(row, p.value)
+}

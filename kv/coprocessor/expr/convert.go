@@ -1,0 +1,209 @@
+// Conversions. TiDB puts most of them into the plan as casts. It leaves some to the store: ENUM and BIT are numbers or strings as
+// the function needs them, a TIMESTAMP is compared in the session's zone, and anything can be a condition or be summed.
+
+package expr
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/cockroachdb/apd/v3"
+
+	"tinykv/kv/coprocessor/table"
+)
+
+// A class is what a signature wants its arguments to be.
+type class uint8
+
+const (
+	anything class = iota
+	integers       // table.Int or table.Uint
+	reals
+	decimals
+	texts
+	times // DATE, DATETIME and TIMESTAMP, in the session's zone
+)
+
+// as returns e with values of class c, or NULL.
+func (e Expr) as(c class) Expr {
+	if c == anything {
+		return e
+	}
+	converted := e
+	converted.Eval = func(row table.Row) (datum, error) {
+		d, err := e.Eval(row)
+		if err != nil || d.Kind == table.Null {
+			return null, err
+		}
+		return e.convert(d, c)
+	}
+	return converted
+}
+
+// convert converts a value of e that is not NULL.
+func (e *Expr) convert(d datum, c class) (datum, error) {
+	isInteger := d.Kind == table.Int || d.Kind == table.Uint
+	switch {
+	case c == decimals && d.Kind == table.Decimal, c == texts && d.Kind == table.String:
+		return d, nil
+	case c == integers && isInteger:
+		if d.Kind = table.Int; e.typ.Unsigned { // the type decides, not the encoding
+			d.Kind = table.Uint
+		}
+		return d, nil
+	case c == times && d.Kind == table.Uint:
+		return e.local(d), nil
+	case c == reals:
+		f, err := e.toFloat(d)
+		return table.NewFloat(f), err
+	case c == decimals && isInteger:
+		value := new(apd.Decimal)
+		value.Negative = setInteger(&value.Coeff, d).Sign() < 0
+		value.Coeff.Abs(&value.Coeff)
+		return table.NewDecimal(value), nil
+	case c == texts && isInteger && e.typ.Code == table.TypeEnum:
+		if names := e.field.GetElems(); d.Bits-1 < uint64(len(names)) {
+			return table.NewString(names[d.Bits-1]), nil
+		}
+		return table.NewString(nil), nil // the value 0 stands for an invalid one
+	case c == texts && isInteger && e.typ.Code == table.TypeBit:
+		var b []byte
+		for shift := (min(e.field.GetFlen(), 64) - 1) &^ 7; shift >= 0; shift -= 8 {
+			b = append(b, byte(d.Bits>>shift))
+		}
+		return table.NewString(b), nil
+	}
+	return null, fmt.Errorf("%w: a value of type %d is an argument of a function for another type", ErrInvalid, e.typ.Code)
+}
+
+// local returns a value of e, in the session's zone if it is a TIMESTAMP.
+func (e *Expr) local(d datum) datum {
+	if e.typ.Code == table.TypeTimestamp && d.Kind == table.Uint && e.env.Zone != time.UTC {
+		return d.Time().In(e.env.Zone).Datum()
+	}
+	return d
+}
+
+func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
+	if d.Kind == table.Uint {
+		return z.SetUint64(d.Bits)
+	}
+	return z.SetInt64(d.Int())
+}
+
+// toFloat returns a value of e as a number. The date 2024-02-29 is 20240229, and the time 12:30:00 is 123000.
+func (e *Expr) toFloat(d datum) (float64, error) {
+	switch code := e.typ.Code; {
+	case d.Kind == table.Float:
+		return d.Float(), nil
+	case d.Kind == table.Decimal:
+		return d.Decimal.Float64()
+	case d.Kind == table.String:
+		return e.env.parseFloat(d.Bytes)
+	case d.Kind == table.JSON:
+		if scalar, _ := d.JSONScalar(); scalar.Kind != table.Null {
+			return (&Expr{env: e.env}).toFloat(scalar)
+		}
+		return 0, e.env.truncated(&Error{codeTruncatedValue, "Truncated incorrect FLOAT value: JSON that is not a number"})
+	case d.Kind == table.Vector:
+		return 0, fmt.Errorf("%w vectors as numbers", ErrUnsupported)
+	case code == table.TypeDate:
+		t := d.Time()
+		return float64(t.Year*1e4 + t.Month*100 + t.Day), nil
+	case code == table.TypeDatetime, code == table.TypeTimestamp:
+		t := e.local(d).Time()
+		return strconv.ParseFloat(fmt.Sprintf("%d%02d%02d%02d%02d%02d.%06d",
+			t.Year, t.Month, t.Day, t.Hour, t.Minute, t.Second, t.Microsecond), 64)
+	case code == table.TypeDuration:
+		t := time.Duration(d.Int()).Abs()
+		f, err := strconv.ParseFloat(fmt.Sprintf("%d%02d%02d.%09d", t/time.Hour, t/time.Minute%60, t/time.Second%60, t%time.Second), 64)
+		return math.Copysign(f, float64(d.Int())), err
+	case d.Kind == table.Uint:
+		return float64(d.Bits), nil
+	}
+	return float64(d.Int()), nil
+}
+
+var numericPrefix = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?`)
+
+// parseFloat returns the number with which a string begins, or 0. If the string has more, that is a truncation.
+func (env *Env) parseFloat(s []byte) (float64, error) {
+	s = bytes.TrimSpace(s)
+	prefix := numericPrefix.Find(s)
+	if len(prefix) < len(s) && s[len(prefix)] == 0 {
+		s = prefix // a zero byte ends the string
+	}
+	f, err := strconv.ParseFloat(string(prefix), 64)
+	if err == nil && len(prefix) == len(s) {
+		return f, nil
+	}
+	f = max(-math.MaxFloat64, min(f, math.MaxFloat64))
+	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
+}
+
+// Holds reports whether e is true for a row: neither NULL nor zero. Errors: those of Eval.
+func (e *Expr) Holds(row table.Row) (bool, error) {
+	d, err := e.Eval(row)
+	if err != nil {
+		return false, err
+	}
+	return e.env.truth(d)
+}
+
+func (env *Env) truth(d datum) (bool, error) {
+	switch d.Kind {
+	case table.Float:
+		return d.Float() != 0, nil
+	case table.Decimal:
+		return !d.Decimal.IsZero(), nil
+	case table.String:
+		f, err := env.parseFloat(d.Bytes)
+		return f != 0, err
+	case table.JSON: // only the number 0 is false
+		if scalar, literal := d.JSONScalar(); !literal && scalar.Kind != table.Null && scalar.Kind != table.String {
+			return env.truth(scalar)
+		}
+		return true, nil
+	case table.Vector: // only the empty vector is false
+		return len(d.Bytes) > 4, nil
+	}
+	return d.Bits != 0, nil
+}
+
+// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The result is unsigned only in a UNION of unsigned columns.
+func castToReal(_ *call, a datum) (datum, error) { return a, nil }
+
+// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts the empty string.
+func castStringToReal(c *call, a datum) (datum, error) {
+	if len(bytes.TrimSpace(a.Bytes)) == 0 {
+		return table.NewFloat(0), nil
+	}
+	f, err := c.env.parseFloat(a.Bytes)
+	if err == nil && c.typ.Code == table.TypeFloat && math.Abs(f) > math.MaxFloat32 {
+		err = &Error{codeOutOfRange, fmt.Sprintf("constant %v overflows float", f)}
+	}
+	return table.NewFloat(f), err
+}
+
+// castIntToDecimal is CAST(a AS DECIMAL(precision, scale)). A number with too many digits becomes the largest one that fits.
+func castIntToDecimal(c *call, a datum) (_ datum, err error) {
+	const maxPrecision = 65
+	precision, scale := c.field.GetFlen(), c.field.GetDecimal()
+	if precision < 0 || scale < 0 {
+		return a, nil
+	}
+	if scale > precision || precision > maxPrecision {
+		return null, fmt.Errorf("%w: DECIMAL(%d, %d)", ErrInvalid, precision, scale)
+	}
+	value := rescale(a.Decimal, int(scale))
+	if table.WholeDigits(value) > int(precision-scale) {
+		one := apd.NewBigInt(1)
+		value.Coeff.Sub(&rescale(apd.New(1, 0), int(precision)).Coeff, one)
+		err = c.env.truncated(outOfRange("DECIMAL", fmt.Sprintf("(%d, %d)", precision, scale)))
+	}
+	return table.NewDecimal(value), err
+}

@@ -1,0 +1,23 @@
+// Package expr evaluates TiDB's expressions on rows.
+//
+// An expression arrives as a tree, in which TiDB has resolved all types: `price < 10` is the signature LTDecimal with a column and
+// a decimal constant. Compile turns each node into a closure, once for a request.
+//
+//	tipb.Expr ──► Env.Compile ──► Expr.Eval(row) ──► a datum, or an *Error; warnings gather in the Env
+//	                   │
+//	             signatures.go ──► Blacklist ──► TiDB keeps everything else to itself
+//
+// Begin with signatures.go, the table of what we evaluate, then expr.go.
+//
+// # Invariants
+//
+//  1. A result is what TiDB would compute, including NULL, overflow, warnings and time zones. Where TiDB differs from MySQL, we
+//     follow TiDB: it must not matter where an expression runs.
+//  2. Whatever is not in the table is refused by name, and is in the blacklist.
+//  3. No tree and no row makes it panic.
+//
+// # What it leaves out
+//
+// Functions of strings, dates, JSON and vectors; most casts; collations that need tables of weights. The division of decimals:
+// TiDB rounds each region's partial SUM(a/b), so the result would depend on where the regions end.
+package expr

@@ -1,0 +1,82 @@
+// Env: the session in which expressions are evaluated, and the errors and warnings that they give.
+
+package expr
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// The flags of a statement that we look at.
+const (
+	ignoreTruncation    = 1 << 0
+	truncationIsWarning = 1 << 1
+	divisionIsWarning   = 1 << 8 // by zero
+)
+
+// MySQL's numbers of errors.
+const (
+	codeDataTruncated  = 1265
+	codeTruncatedValue = 1292
+	codeDivisionByZero = 1365
+	codeOutOfRange     = 1690
+)
+
+// maxWarnings bounds the warnings of a request. Further ones are dropped.
+const maxWarnings = 1024
+
+var (
+	// ErrUnsupported refuses a part of a plan that we don't implement.
+	ErrUnsupported = errors.New("the store's coprocessor does not support")
+	// ErrInvalid refuses a plan that TiDB never makes.
+	ErrInvalid = errors.New("invalid plan")
+)
+
+// notEvaluated refuses something that the blacklist would have kept in TiDB.
+func notEvaluated(what string) error {
+	return fmt.Errorf(`%w %s: run the SQL that "kv blacklist" prints, so that TiDB evaluates it`, ErrUnsupported, what)
+}
+
+// Error is an error or a warning of SQL. It reaches TiDB's client with its code.
+type Error struct {
+	Code    int32
+	Message string
+}
+
+// Error implements error.
+func (e *Error) Error() string { return e.Message }
+
+func outOfRange(sqlType, expression string) *Error {
+	return &Error{codeOutOfRange, fmt.Sprintf("%s value is out of range in '%s'", sqlType, expression)}
+}
+
+// Env is the session of one request. Its expressions must be used by one goroutine.
+type Env struct {
+	Flags    uint64         // of the statement
+	Zone     *time.Location // of the session
+	Warnings []*Error       // so far
+}
+
+// report makes e a warning if the statement has the flag, and otherwise returns it. A strict UPDATE fails where a SELECT warns.
+func (env *Env) report(e *Error, isWarning uint64) error {
+	if env.Flags&isWarning == 0 {
+		return e
+	}
+	if len(env.Warnings) < maxWarnings {
+		env.Warnings = append(env.Warnings, e)
+	}
+	return nil
+}
+
+// truncated reports a value that lost something in a conversion.
+func (env *Env) truncated(e *Error) error {
+	if env.Flags&ignoreTruncation != 0 {
+		return nil
+	}
+	return env.report(e, truncationIsWarning)
+}
+
+func (env *Env) dividedByZero() error {
+	return env.report(&Error{codeDivisionByZero, "Division by 0"}, divisionIsWarning)
+}

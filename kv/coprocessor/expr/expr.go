@@ -1,0 +1,177 @@
+// Expr: from a tree to closures.
+
+package expr
+
+import (
+	"fmt"
+
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+type (
+	datum     = table.Datum
+	evaluator = func(table.Row) (datum, error)
+)
+
+var null datum
+
+// Expr is a compiled expression.
+type Expr struct {
+	// Eval returns the value for a row. Errors: *Error; ErrInvalid.
+	Eval func(table.Row) (table.Datum, error)
+
+	typ   table.Type
+	field *tipb.FieldType
+	env   *Env
+}
+
+// Compile compiles an expression for rows of width columns. Errors: ErrUnsupported, ErrInvalid, table.ErrMalformed.
+func (env *Env) Compile(node *tipb.Expr, width int) (Expr, error) {
+	e := env.typed(node)
+	var err error
+	switch node.GetTp() {
+	case tipb.ExprType_ColumnRef:
+		e.Eval, err = column(node.GetVal(), width)
+	case tipb.ExprType_ScalarFunc:
+		e.Eval, err = e.function(node, width)
+	default:
+		e.Eval, err = constant(node)
+	}
+	return e, err
+}
+
+// CompileAll is Compile for a list.
+func (env *Env) CompileAll(nodes []*tipb.Expr, width int) (exprs []Expr, err error) {
+	exprs = make([]Expr, len(nodes))
+	for i, node := range nodes {
+		if exprs[i], err = env.Compile(node, width); err != nil {
+			return nil, err
+		}
+	}
+	return exprs, nil
+}
+
+// EvalAll appends the value of each expression to values. Errors: those of Eval.
+func EvalAll(values table.Row, exprs []Expr, row table.Row) (table.Row, error) {
+	for i := range exprs {
+		d, err := exprs[i].Eval(row)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, d)
+	}
+	return values, nil
+}
+
+// typed returns an expression that has only the type of node.
+func (env *Env) typed(node *tipb.Expr) Expr {
+	f := node.GetFieldType()
+	return Expr{env: env, field: f, typ: table.Type{
+		Code: f.GetTp(), Unsigned: f.GetFlag()&table.UnsignedFlag != 0, Collation: table.Collation(f.GetCollate()),
+	}}
+}
+
+func column(encoded []byte, width int) (evaluator, error) {
+	position, _, err := table.DecodeBody(table.FlagInt, encoded)
+	if err != nil || position.Bits >= uint64(width) {
+		return nil, fmt.Errorf("%w: column %d of %d", ErrInvalid, position.Int(), width)
+	}
+	return func(row table.Row) (datum, error) { return row[position.Bits], nil }, nil
+}
+
+var constantFlags = map[tipb.ExprType]table.Flag{
+	tipb.ExprType_Null: table.FlagNull, tipb.ExprType_Int64: table.FlagInt, tipb.ExprType_Uint64: table.FlagUint,
+	tipb.ExprType_Float32: table.FlagFloat, tipb.ExprType_Float64: table.FlagFloat, tipb.ExprType_MysqlDecimal: table.FlagDecimal,
+	tipb.ExprType_MysqlDuration: table.FlagInt, tipb.ExprType_MysqlTime: table.FlagUint, tipb.ExprType_MysqlEnum: table.FlagUint,
+	tipb.ExprType_TiDBVectorFloat32: table.FlagVector,
+}
+
+func constant(node *tipb.Expr) (_ evaluator, err error) {
+	var d datum
+	switch flag, known := constantFlags[node.GetTp()]; {
+	case known:
+		d, _, err = table.DecodeBody(flag, node.GetVal())
+	case node.GetTp() == tipb.ExprType_String, node.GetTp() == tipb.ExprType_Bytes:
+		d = table.NewString(node.GetVal())
+	case node.GetTp() == tipb.ExprType_MysqlBit:
+		d = table.NewUint(bigEndian(node.GetVal()))
+	default:
+		err = fmt.Errorf("%w expressions of kind %v", ErrUnsupported, node.GetTp())
+	}
+	return func(table.Row) (datum, error) { return d, nil }, err
+}
+
+// A call is a function with its arguments, before it has an evaluator.
+type call struct {
+	Expr // the type of the result
+	args []Expr
+}
+
+func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
+	s, known := signatureByNumber[node.GetSig()]
+	if !known || s.build == nil {
+		return nil, notEvaluated(nameOf(node.GetSig()))
+	}
+	args, err := e.env.CompileAll(node.GetChildren(), width)
+	if err != nil {
+		return nil, err
+	}
+	if len(args) != s.arity && (s.arity != variadic || len(args) == 0) {
+		return nil, fmt.Errorf("%w: %s with %d arguments", ErrInvalid, s.name, len(args))
+	}
+	if s.collates && !e.typ.Collation.Binary() {
+		return nil, notEvaluated(fmt.Sprintf("%s in %s", nameOf(s.number), collationName(e.typ.Collation)))
+	}
+	for i := range args {
+		args[i] = args[i].as(s.args)
+	}
+	return s.build(&call{e, args}), nil
+}
+
+// unary makes a function that is NULL if its argument is.
+func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
+	return func(c *call) evaluator {
+		return func(row table.Row) (datum, error) {
+			a, err := c.args[0].Eval(row)
+			if err != nil || a.Kind == table.Null {
+				return null, err
+			}
+			return f(c, a)
+		}
+	}
+}
+
+// binary makes a function that is NULL if one of its two arguments is. It evaluates both, as TiDB does: each may fail or warn.
+func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
+	return func(c *call) evaluator {
+		return func(row table.Row) (datum, error) {
+			a, b, err := c.both(row)
+			if err != nil || a.Kind == table.Null || b.Kind == table.Null {
+				return null, err
+			}
+			return f(c, a, b)
+		}
+	}
+}
+
+func (c *call) both(row table.Row) (a, b datum, err error) {
+	if a, err = c.args[0].Eval(row); err == nil {
+		b, err = c.args[1].Eval(row)
+	}
+	return a, b, err
+}
+
+func boolean(b bool) datum {
+	if b {
+		return table.NewInt(1)
+	}
+	return table.NewInt(0)
+}
+
+func bigEndian(b []byte) (n uint64) {
+	for _, c := range b {
+		n = n<<8 | uint64(c)
+	}
+	return n
+}

@@ -1,0 +1,105 @@
+// Request and Result: what all three kinds of computation have in common.
+
+package coprocessor
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/txn"
+)
+
+// The kinds of request.
+const (
+	Select   = 103 // a tipb.DAGRequest, answered by a tipb.SelectResponse
+	Analyze  = 104 // a tipb.AnalyzeReq, answered as its type says
+	Checksum = 105 // a tipb.ChecksumRequest, answered by a tipb.ChecksumResponse
+)
+
+const (
+	// pageBytes is the size at which a response ends if the client accepts pages.
+	pageBytes = 4 << 20
+	// responseBytes is the same without pages. What the executors hold at that moment comes on top.
+	responseBytes = 24 << 20
+	// executorBytes is the size of groups or sorted rows at which an executor passes them on.
+	executorBytes = 4 << 20
+)
+
+// Request is a computation over the pairs that a read sees in some ranges.
+type Request struct {
+	Kind     int64
+	Plan     []byte
+	Ranges   []region.Range // of user keys; they ascend and don't overlap
+	Read     txn.Read
+	PageRows uint64 // Select ends after about this many rows of its result; 0 for no limit
+
+	Elapsed func() time.Duration // the time since the request began, for EXPLAIN ANALYZE; may be nil
+}
+
+// Result is the response to a request.
+type Result struct {
+	Data []byte
+
+	// Rest is nil if Data is complete. Otherwise the page or the response was full, and the keys from Rest on were not read. With
+	// Descending, those are the keys before Rest.
+	Rest       []byte
+	Descending bool
+}
+
+// Run computes a request. An error of SQL, such as an overflow, is a part of the result.
+// Errors: txn.KeyIsLockedError for the first lock in the way; expr.ErrUnsupported, expr.ErrInvalid, table.ErrMalformed; those of
+// the snapshot.
+func Run(snap engine.Snapshot, req Request) (Result, error) {
+	for i, r := range req.Ranges {
+		inverted := len(r.End) > 0 && bytes.Compare(r.Start, r.End) > 0
+		if inverted || i > 0 && (len(req.Ranges[i-1].End) == 0 || bytes.Compare(req.Ranges[i-1].End, r.Start) > 0) {
+			return Result{}, fmt.Errorf("%w: the ranges don't ascend at %x", expr.ErrInvalid, r.Start)
+		}
+	}
+	c := newCursor(snap, req)
+	var resp proto.Message
+	var err error
+	switch req.Kind {
+	case Select:
+		resp, err = runSelect(c, req)
+	case Analyze:
+		resp, err = runAnalyze(c, req)
+	case Checksum:
+		resp, err = runChecksum(c, req)
+	default:
+		err = fmt.Errorf("%w requests of type %d", expr.ErrUnsupported, req.Kind)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	data, err := proto.Marshal(resp)
+	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
+}
+
+func decodePlan(data []byte, plan proto.Message) error {
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, plan); err != nil {
+		return fmt.Errorf("%w: %v", expr.ErrInvalid, err)
+	}
+	return nil
+}
+
+// BlacklistSQL returns the statements, one on each line, that make TiDB evaluate all that we don't. They replace what an earlier
+// call has inserted. For binaryCollations see expr.Blacklist.
+func BlacklistSQL(binaryCollations bool) string {
+	const reason = "TinyKV does not evaluate it"
+	var rows []string
+	for _, name := range expr.Blacklist(binaryCollations) {
+		// Only for the store type tikv: a function that no kind of store evaluates can't select the range of an index either.
+		rows = append(rows, fmt.Sprintf("('%s', 'tikv', '%s')", name, reason))
+	}
+	return "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = '" + reason + "';\n" +
+		"INSERT INTO mysql.expr_pushdown_blacklist (name, store_type, reason) VALUES " + strings.Join(rows, ", ") + ";\n" +
+		"ADMIN RELOAD expr_pushdown_blacklist;\n"
+}

@@ -1,0 +1,159 @@
+// Select: build the chain of executors, and pull rows from its top until the data ends or the response is full.
+
+package coprocessor
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+	_ "time/tzdata" // for machines without a database of zones
+
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+// maxExecutors bounds the chain, and with it the memory of a request. TiDB's plans have at most five.
+const maxExecutors = 16
+
+func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
+	var plan tipb.DAGRequest
+	if err := decodePlan(req.Plan, &plan); err != nil {
+		return nil, err
+	}
+	zone, err := zoneOf(&plan)
+	if err != nil {
+		return nil, err
+	}
+	env := &expr.Env{Flags: plan.Flags, Zone: zone}
+	chain, err := build(c, env, plan.Executors)
+	if err != nil {
+		return nil, err
+	}
+	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, req.PageRows)
+	if failure := (*expr.Error)(nil); errors.As(err, &failure) {
+		c.rest = nil
+		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
+	}
+	resp := &tipb.SelectResponse{}
+	if len(data) > 0 {
+		resp.Chunks = []*tipb.Chunk{{RowsData: data}}
+	}
+	for _, warning := range env.Warnings {
+		resp.Warnings = append(resp.Warnings, errorToWire(warning))
+	}
+	if plan.CollectExecutionSummaries {
+		resp.ExecutionSummaries = summaries(chain, req.Elapsed)
+	}
+	return resp, err
+}
+
+// pull returns some columns of all rows of top, encoded. When the response is full it stops the cursor, not itself: the executors
+// may hold rows of keys that the cursor has passed, and those belong to this response.
+func pull(top *stage, columns []uint32, c *cursor, pageRows uint64) (data []byte, err error) {
+	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
+		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
+	}
+	for {
+		row, ok, err := top.next()
+		if !ok {
+			return data, err
+		}
+		for _, i := range columns {
+			if data = row[i].Append(data); len(data) > 2*responseBytes {
+				return nil, fmt.Errorf("%w rows this large: select fewer columns", expr.ErrUnsupported)
+			}
+		}
+		if len(data) >= responseBytes || pageRows > 0 && (top.rows >= pageRows || len(data) >= pageBytes) {
+			c.stop()
+		}
+	}
+}
+
+// A stage is an executor in its chain.
+type stage struct {
+	executor
+	width int    // of its rows
+	rows  uint64 // so far
+}
+
+func (s *stage) next() (table.Row, bool, error) {
+	row, ok, err := s.executor.next()
+	if ok {
+		s.rows++
+	}
+	return row, ok, err
+}
+
+// build returns a stage for each step of a plan.
+func build(c *cursor, env *expr.Env, steps []*tipb.Executor) ([]*stage, error) {
+	if len(steps) == 0 || len(steps) > maxExecutors {
+		return nil, fmt.Errorf("%w: it has %d executors", expr.ErrInvalid, len(steps))
+	}
+	top, err := newScan(c, steps[0])
+	chain := []*stage{top}
+	for _, step := range steps[1:] {
+		if err != nil {
+			break
+		}
+		if _, partial := top.executor.(*aggregation); partial { // to filter or count the parts of groups would be wrong
+			return nil, fmt.Errorf("%w %v after an aggregation", expr.ErrUnsupported, step.GetTp())
+		}
+		switch step.GetTp() {
+		case tipb.ExecType_TypeSelection:
+			top, err = newSelection(top, env, step.GetSelection())
+		case tipb.ExecType_TypeProjection:
+			top, err = newProjection(top, env, step.GetProjection())
+		case tipb.ExecType_TypeAggregation, tipb.ExecType_TypeStreamAgg:
+			top, err = newAggregation(top, env, step.GetAggregation())
+		case tipb.ExecType_TypeTopN:
+			top, err = newTopN(top, env, step.GetTopN())
+		case tipb.ExecType_TypeLimit:
+			top = newLimit(top, step.GetLimit())
+		default:
+			err = fmt.Errorf("%w the executor %v after a scan", expr.ErrUnsupported, step.GetTp())
+		}
+		chain = append(chain, top)
+	}
+	return chain, err
+}
+
+func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.ExecutorExecutionSummary) {
+	var nanos uint64
+	if elapsed != nil {
+		nanos = uint64(elapsed())
+	}
+	for _, s := range chain {
+		all = append(all, &tipb.ExecutorExecutionSummary{TimeProcessedNs: &nanos, NumProducedRows: &s.rows, NumIterations: proto.Uint64(1)})
+	}
+	return all
+}
+
+func errorToWire(e *expr.Error) *tipb.Error { return &tipb.Error{Code: e.Code, Msg: []byte(e.Message)} }
+
+// zones has the named time zones that were used, because loading one takes longer than a small request.
+var zones sync.Map
+
+// zoneOf returns the time zone of a plan's session.
+func zoneOf(plan *tipb.DAGRequest) (*time.Location, error) {
+	switch name := plan.TimeZoneName; name {
+	case "":
+		return time.FixedZone("", int(plan.TimeZoneOffset)), nil
+	case "System": // TiDB could not name the zone of its machine. Like TiKV, we assume that ours is the same.
+		return time.Local, nil
+	default:
+		if zone, loaded := zones.Load(name); loaded {
+			return zone.(*time.Location), nil
+		}
+		zone, err := time.LoadLocation(name)
+		if err != nil {
+			return nil, fmt.Errorf("%w the time zone %q", expr.ErrUnsupported, name)
+		}
+		zones.Store(name, zone)
+		return zone, nil
+	}
+}

@@ -1,0 +1,179 @@
+// Summaries of many values in little memory: a sample, the number of distinct values, their frequencies, and a histogram.
+
+package coprocessor
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/twmb/murmur3"
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+// Bounds on what a plan may ask for. TiDB's defaults are 10,000 hashes, 256 buckets, and 10,240 counters for each column.
+const (
+	maxHashes   = 1 << 14
+	maxBuckets  = 1 << 10
+	maxCounters = 4 << 20
+)
+
+// sampler takes each row with the probability rate. With a size, it keeps that many of all rows instead, each with the same
+// probability (Vitter, "Random sampling with a reservoir", 1985, algorithm R).
+type sampler struct {
+	size    int64
+	rate    float64
+	random  *rand.Rand
+	seen    int64
+	samples []*tipb.RowSample
+	bytes   int // of the samples
+}
+
+func (s *sampler) offer(row [][]byte) {
+	s.seen++
+	i := int64(len(s.samples))
+	switch {
+	case s.size <= 0 && s.random.Float64() >= s.rate:
+		return
+	case s.size <= 0 || i < s.size:
+		s.samples = append(s.samples, nil)
+	default:
+		if i = s.random.Int64N(s.seen); i >= s.size {
+			return
+		}
+	}
+	sample := &tipb.RowSample{Weight: s.random.Int64()}
+	for _, value := range row {
+		sample.Row = append(sample.Row, bytes.Clone(value))
+	}
+	s.bytes += proto.Size(sample) - proto.Size(s.samples[i])
+	s.samples[i] = sample
+}
+
+// counter counts encoded values. For the distinct ones it keeps the hashes that end in some zero bits, and asks for one more
+// bit whenever they become too many (Flajolet, "On adaptive sampling", 1990).
+type counter struct {
+	nulls, values, bytes int64
+	mask                 uint64
+	hashes               map[uint64]bool
+}
+
+// add counts a value, and reports whether it is not NULL.
+func (c *counter) add(value []byte, size int64) bool {
+	if len(value) == 1 && value[0] == byte(table.FlagNull) {
+		c.nulls++
+		return false
+	}
+	c.values++
+	c.bytes += int64(max(0, len(value)-1)) // without the flag
+	if c.hashes == nil {
+		c.hashes = map[uint64]bool{}
+	}
+	if hash := murmur3.Sum64(value); hash&c.mask == 0 {
+		c.hashes[hash] = true
+	}
+	if int64(len(c.hashes)) > min(size, maxHashes) {
+		c.mask = c.mask<<1 | 1
+		maps.DeleteFunc(c.hashes, func(hash uint64, _ bool) bool { return hash&c.mask != 0 })
+	}
+	return true
+}
+
+func (c *counter) distinct() *tipb.FMSketch {
+	return &tipb.FMSketch{Mask: c.mask, Hashset: slices.Sorted(maps.Keys(c.hashes))}
+}
+
+func (c *counter) collector() *tipb.SampleCollector {
+	return &tipb.SampleCollector{NullCount: c.nulls, Count: c.values, TotalSize: c.bytes, FmSketch: c.distinct()}
+}
+
+// countMin counts each value once in each row, at a place that a hash chooses (Cormode and Muthukrishnan, "An improved data stream
+// summary", 2005). TiDB looks values up in it, so the hash has to be TiDB's.
+type countMin struct{ *tipb.CMSketch }
+
+// newCountMins returns n sketches. Without a size they are nil, and count nothing.
+func newCountMins(n int, depth, width int32) ([]countMin, error) {
+	sketches := make([]countMin, n)
+	if depth <= 0 || width <= 0 {
+		return sketches, nil
+	}
+	if int64(depth)*int64(max(width, 64)) > maxCounters/int64(max(n, 1)) {
+		return nil, fmt.Errorf("%w %d sketches of %d by %d counters: analyze fewer columns", expr.ErrUnsupported, n, depth, width)
+	}
+	for i := range sketches {
+		sketches[i].CMSketch = &tipb.CMSketch{}
+		for range depth {
+			sketches[i].Rows = append(sketches[i].Rows, &tipb.CMSketchRow{Counters: make([]uint32, width)})
+		}
+	}
+	return sketches, nil
+}
+
+func (s countMin) add(value []byte) {
+	h1, h2 := murmur3.Sum128(value)
+	for i, row := range s.GetRows() {
+		row.Counters[(h1+h2*uint64(i))%uint64(len(row.Counters))]++
+	}
+}
+
+// histogram has buckets with about equally many of the values, which must arrive sorted. We don't know how many there will be. So
+// when the buckets run out, neighbours are merged, and buckets may be twice as deep from then on.
+type histogram struct {
+	*tipb.Histogram
+	size  int   // the most buckets
+	depth int64 // a bucket with this many values takes no new one
+}
+
+func newHistogram(size int64) *histogram {
+	return &histogram{Histogram: &tipb.Histogram{}, size: int(max(2, min(size, maxBuckets))), depth: 1}
+}
+
+func (h *histogram) add(value []byte) {
+	n := len(h.Buckets)
+	if n > 0 && bytes.Equal(h.Buckets[n-1].UpperBound, value) { // equal values stay together
+		h.Buckets[n-1].Count++
+		h.Buckets[n-1].Repeats++
+		return
+	}
+	if n == h.size && h.lastIsFull() {
+		h.mergeNeighbours()
+	}
+	if n == 0 || h.lastIsFull() {
+		h.Buckets = append(h.Buckets, &tipb.Bucket{LowerBound: value, Count: h.countBefore(len(h.Buckets)), Ndv: new(int64)})
+	}
+	last := h.Buckets[len(h.Buckets)-1]
+	last.UpperBound, last.Repeats = value, 1
+	last.Count++
+	*last.Ndv++
+	h.Ndv++
+}
+
+func (h *histogram) countBefore(i int) int64 {
+	if i == 0 {
+		return 0
+	}
+	return h.Buckets[i-1].Count
+}
+
+func (h *histogram) lastIsFull() bool {
+	n := len(h.Buckets)
+	return h.countBefore(n)-h.countBefore(n-1) >= h.depth
+}
+
+func (h *histogram) mergeNeighbours() {
+	var merged []*tipb.Bucket
+	for pair := range slices.Chunk(h.Buckets, 2) {
+		if len(pair) == 2 {
+			pair[1].LowerBound = pair[0].LowerBound
+			*pair[1].Ndv += *pair[0].Ndv
+		}
+		merged = append(merged, pair[len(pair)-1])
+	}
+	h.Buckets, h.depth = merged, 2*h.depth
+}

@@ -1,0 +1,87 @@
+// Columns and their types. The numbers are MySQL's.
+
+package table
+
+// The types of SQL that we have to tell apart.
+const (
+	TypeTiny, TypeShort, TypeLong, TypeLongLong, TypeInt24, TypeYear = 1, 2, 3, 8, 9, 13
+	TypeFloat, TypeDouble, TypeDecimal                               = 4, 5, 246
+	TypeTimestamp, TypeDate, TypeDuration, TypeDatetime              = 7, 10, 11, 12
+	TypeBit, TypeEnum, TypeSet                                       = 16, 247, 248
+	TypeVector, TypeJSON                                             = 225, 245
+)
+
+// UnsignedFlag is the flag of a type that says UNSIGNED.
+const UnsignedFlag = 32
+
+// The ids of columns that no table declares.
+const (
+	HandleColumn    = -1 // the integer handle of a table without a clustered primary key
+	PartitionColumn = -3 // the id of the row's partition
+)
+
+// Type is a type of SQL.
+type Type struct {
+	Code      int32 // such as TypeLong
+	Unsigned  bool
+	Collation Collation // of a string
+}
+
+// Kind returns the kind of the type's values.
+func (t Type) Kind() Kind {
+	switch t.Code {
+	case TypeTiny, TypeShort, TypeLong, TypeLongLong, TypeInt24:
+		if t.Unsigned {
+			return Uint
+		}
+		return Int
+	case TypeYear, TypeDuration:
+		return Int
+	case TypeTimestamp, TypeDate, TypeDatetime, TypeBit, TypeEnum, TypeSet:
+		return Uint
+	case TypeFloat, TypeDouble:
+		return Float
+	case TypeDecimal:
+		return Decimal
+	case TypeJSON:
+		return JSON
+	case TypeVector:
+		return Vector
+	}
+	return String
+}
+
+// Collation is the number of a collation, as TiDB sends it: negated, unless TiDB compares all strings by their bytes.
+type Collation int32
+
+// Bytewise is the collation "binary", whose characters are bytes.
+const Bytewise Collation = -63
+
+// Pads reports whether c is one of the binary collations that ignore trailing spaces: utf8mb4_bin (the default), utf8_bin,
+// ascii_bin, latin1_bin.
+func (c Collation) Pads() bool { return c == -46 || c == -83 || c == -65 || c == -47 }
+
+// Binary reports whether c orders strings by their bytes. All other collations need tables of weights, which we don't have.
+func (c Collation) Binary() bool {
+	const utf8mb4Bin0900 = -309
+	return c >= 0 || c == Bytewise || c == utf8mb4Bin0900 || c.Pads()
+}
+
+// Column is a column that a scan returns.
+type Column struct {
+	ID int64
+	Type
+	Handle  bool  // it is the integer handle
+	Default Datum // for rows that are older than the column
+}
+
+// fit gives a datum the kind and the precision of its column. A handle is stored signed even if its column is unsigned.
+func (c *Column) fit(d Datum) Datum {
+	switch kind := c.Kind(); {
+	case (d.Kind == Int || d.Kind == Uint) && (kind == Int || kind == Uint):
+		d.Kind = kind
+	case d.Kind == Float && c.Code == TypeFloat:
+		return NewFloat(float64(float32(d.Float())))
+	}
+	return d
+}

@@ -1,0 +1,117 @@
+// Decimals, in MySQL's binary format.
+//
+//	precision │ scale │ leftover digits │ words of nine digits … │ words of nine digits … │ leftover digits
+//	 1 byte    1 byte  └──────── before the point ──────────────┘└──────────── after the point ────────────┘
+//
+// Each group of digits is a big-endian number in as few bytes as it can need. A negative decimal has all these bytes inverted.
+// Then the top bit is flipped, so that decimals of one type sort like their values.
+
+package table
+
+import (
+	"strings"
+
+	"github.com/cockroachdb/apd/v3"
+)
+
+const (
+	// WordDigits is the number of digits in a word.
+	WordDigits = 9
+	// MaxWords is the size of TiDB's decimals. The digits before and after the point don't share a word.
+	MaxWords = 9
+)
+
+var (
+	groupBytes = [...]int{0, 1, 1, 2, 2, 3, 3, 4, 4, 4} // by the number of digits
+	powersOf10 = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
+)
+
+// Words returns how many words some digits take.
+func Words(digits int) int { return (digits + WordDigits - 1) / WordDigits }
+
+// WholeDigits returns the number of digits before the point, without leading zeros.
+func WholeDigits(d *apd.Decimal) int {
+	if d.IsZero() {
+		return 0
+	}
+	return max(0, int(d.NumDigits())+int(d.Exponent))
+}
+
+// NewDecimal returns a computed decimal, whose exponent must not be positive. Like TiDB's, it has room for whole words.
+func NewDecimal(d *apd.Decimal) Datum {
+	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(max(1, Words(WholeDigits(d))) * WordDigits)}
+}
+
+// groups appends the number of digits in each group.
+func groups(sizes []int, whole, scale int) []int {
+	if whole%WordDigits > 0 {
+		sizes = append(sizes, whole%WordDigits)
+	}
+	for range whole/WordDigits + scale/WordDigits {
+		sizes = append(sizes, WordDigits)
+	}
+	if scale%WordDigits > 0 {
+		sizes = append(sizes, scale%WordDigits)
+	}
+	return sizes
+}
+
+// decodeDecimal returns the decimal at the beginning of b and its size, or a negative size. The datum keeps its encoding in Bytes.
+func decodeDecimal(b []byte) (d Datum, size int) {
+	if len(b) < 3 || b[0] == 0 || b[0] < b[1] || b[0] > MaxWords*WordDigits {
+		return Datum{}, -1
+	}
+	whole, scale := int(b[0]-b[1]), int(b[1])
+	value := &apd.Decimal{Negative: b[2] < 0x80, Exponent: int32(-scale)}
+	var invert byte
+	if value.Negative {
+		invert = 0xFF
+	}
+	flip := byte(0x80)
+	size = 2
+	var n apd.BigInt
+	for _, digits := range groups(make([]int, 0, MaxWords+2), whole, scale) {
+		if len(b) < size+groupBytes[digits] {
+			return Datum{}, -1
+		}
+		var group uint64
+		for range groupBytes[digits] {
+			group = group<<8 | uint64(b[size]^invert^flip)
+			size, flip = size+1, 0
+		}
+		if group >= powersOf10[digits] {
+			return Datum{}, -1
+		}
+		if group == 0 && whole > 0 && value.IsZero() {
+			whole -= digits // TiDB drops leading groups of zeros
+		}
+		value.Coeff.Mul(&value.Coeff, n.SetUint64(powersOf10[digits]))
+		value.Coeff.Add(&value.Coeff, n.SetUint64(group))
+	}
+	return Datum{Kind: Decimal, Decimal: value, Bits: uint64(whole), Bytes: b[:size]}, size
+}
+
+func appendDecimal(b []byte, d Datum) []byte {
+	if d.Bytes != nil {
+		return append(b, d.Bytes...)
+	}
+	scale, text := int(-d.Decimal.Exponent), d.Decimal.Coeff.String()
+	text = strings.Repeat("0", max(0, scale-len(text))) + text
+	b = append(b, byte(len(text)), byte(scale))
+	first := len(b)
+	for _, digits := range groups(nil, len(text)-scale, scale) {
+		var group uint32
+		for _, c := range []byte(text[:digits]) {
+			group = group*10 + uint32(c-'0')
+		}
+		if d.Decimal.Sign() < 0 {
+			group = ^group
+		}
+		for i := groupBytes[digits] - 1; i >= 0; i-- {
+			b = append(b, byte(group>>(8*i)))
+		}
+		text = text[digits:]
+	}
+	b[first] ^= 0x80
+	return b
+}

@@ -1,0 +1,141 @@
+// Index entries. The key has the indexed columns. It also has the handle, unless the entry is unique without it.
+//
+// A value of up to 9 bytes is "0", or an integer handle (8 bytes big-endian). A longer one has these parts:
+//
+//	size of the tail │ 125, 1 │ 127, size (2 bytes), common handle │ 126, partition │ restored data │ tail
+//	                  └─────────────────────────── each is optional ───────────────────────────────┘
+//
+// A tail of 8 bytes or more begins with the integer handle. 125 marks the indexes of tables with a common handle, and 126 global
+// indexes, which cover all partitions.
+//
+// A key has the sort key of a string: 'a' and 'A ' may be the same there. The restored data is a row of format 2 with the real
+// strings. So we read indexes in any collation without knowing its weights.
+
+package table
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+const (
+	// IndexPrefixSize is the size of an entry's key without its datums.
+	IndexPrefixSize = RowPrefixSize + 8
+
+	maxShortValue    = 9
+	markVersion      = 125
+	markPartition    = 126
+	markCommonHandle = 127
+	maxPadding       = 1 << 16 // no VARCHAR is longer
+)
+
+// IndexDecoder decodes the entries of an index.
+type IndexDecoder struct {
+	Columns []Column // of the index; then of the handle and PartitionColumn, if they are wanted
+
+	row, datums Row // reused
+}
+
+// Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
+func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
+	if len(key) < IndexPrefixSize || key[0] != 't' || string(key[9:RowPrefixSize]) != "_i" {
+		return nil, malformed("key of an index entry", key)
+	}
+	v, err := parseIndexValue(value)
+	if err != nil {
+		return nil, err
+	}
+	// The handle follows the indexed columns, whether it is in the key or in the value.
+	if x.datums, err = decodeAll(x.datums[:0], key[IndexPrefixSize:]); err != nil {
+		return nil, err
+	}
+	if x.datums, err = decodeAll(x.datums, v.commonHandle); err != nil {
+		return nil, err
+	}
+	if len(v.intHandle) >= 8 {
+		x.datums = append(x.datums, NewInt(int64(binary.BigEndian.Uint64(v.intHandle))))
+	}
+	if v.partition == nil {
+		v.partition = key[1:]
+	}
+
+	x.row = x.row[:0]
+	datums := x.datums
+	for i := range x.Columns {
+		var d Datum
+		c := &x.Columns[i]
+		switch {
+		case c.ID == PartitionColumn:
+			d, _, err = DecodeBody(FlagInt, v.partition)
+		case len(datums) == 0:
+			err = malformed("index entry with too few columns", key)
+		default:
+			d, err = v.restore(c, datums[0])
+			datums = datums[1:]
+		}
+		if err != nil {
+			return nil, err
+		}
+		x.row = append(x.row, c.fit(d))
+	}
+	return x.row, nil
+}
+
+// indexValue is the parts of an entry's value.
+type indexValue struct {
+	intHandle, commonHandle, partition []byte
+	restored                           storedRow
+	countsSpaces                       bool // for the binary collations, the restored data has only the number of trailing spaces
+}
+
+func parseIndexValue(value []byte) (v indexValue, err error) {
+	if len(value) <= maxShortValue {
+		return indexValue{intHandle: value}, nil
+	}
+	tail := len(value) - int(value[0])
+	if tail < 1 {
+		return v, malformed("value of an index entry", value)
+	}
+	b := value[1:tail]
+	v.intHandle = value[tail:]
+	if len(b) >= 2 && b[0] == markVersion {
+		v.countsSpaces, b = true, b[2:]
+	}
+	if len(b) >= 3 && b[0] == markCommonHandle {
+		if end := 3 + int(binary.BigEndian.Uint16(b[1:])); end <= len(b) {
+			v.commonHandle, b = b[3:end], b[end:]
+		}
+	}
+	if len(b) >= 9 && b[0] == markPartition {
+		v.partition, b = b[1:9], b[9:]
+	}
+	switch {
+	case len(b) == 0:
+	case b[0] == format2:
+		v.restored, err = parseRow(b)
+	default:
+		err = malformed("value of an index entry", value)
+	}
+	return v, err
+}
+
+// restore returns the real value of a column that has the datum inKey in the key.
+func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
+	if inKey.Kind != String {
+		return inKey, nil
+	}
+	kind := c.Kind()
+	if v.countsSpaces && c.Collation.Pads() {
+		kind = Uint
+	}
+	d, found, err := v.restored.find(c.ID, kind)
+	switch {
+	case err != nil || !found:
+		return inKey, err
+	case d.Kind != Uint:
+		return d, nil
+	case d.Bits > maxPadding:
+		return Datum{}, malformed("number of trailing spaces", v.restored.data)
+	}
+	return NewString(append(bytes.Clone(inKey.Bytes), bytes.Repeat([]byte{' '}, int(d.Bits))...)), nil
+}

@@ -1,0 +1,59 @@
+// JSON, as far as we need it: a type byte and a body, whose size we must know to find the next datum. Numbers are little-endian.
+
+package table
+
+import "encoding/binary"
+
+// The types, and their bodies.
+const (
+	jsonObject   = 0x01 // the count of elements (4 bytes), the size of the body (4), and more
+	jsonArray    = 0x03 // the same
+	jsonLiteral  = 0x04 // 0 for null, 1 for true, 2 for false
+	jsonInt      = 0x09 // 8 bytes
+	jsonUint     = 0x0a // 8 bytes
+	jsonFloat    = 0x0b // 8 bytes
+	jsonString   = 0x0c // its length as an unsigned varint, and its bytes
+	jsonOpaque   = 0x0d // a type of SQL (1 byte), then like a string
+	jsonDate     = 0x0e // 8 bytes; the same for the next two, DATETIME and TIMESTAMP
+	jsonDuration = 0x11 // 12 bytes
+)
+
+// jsonSize returns the size that the value at the beginning of b claims, or 0.
+func jsonSize(b []byte) int64 {
+	if len(b) < 2 {
+		return 0
+	}
+	switch b[0] {
+	case jsonObject, jsonArray:
+		if len(b) > 8 {
+			return 1 + max(8, int64(binary.LittleEndian.Uint32(b[5:])))
+		}
+	case jsonLiteral:
+		return 2
+	case jsonInt, jsonUint, jsonFloat, jsonDate, jsonDate + 1, jsonDate + 2:
+		return 9
+	case jsonDuration:
+		return 13
+	case jsonString, jsonOpaque:
+		start := 1 + int(b[0]-jsonString)
+		if length, n := binary.Uvarint(b[start:]); n > 0 && length <= uint64(len(b)) {
+			return int64(start+n) + int64(length)
+		}
+	}
+	return 0
+}
+
+// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. With literal, the value was true or
+// false, and the result is 1 or 0.
+func (d Datum) JSONScalar() (scalar Datum, literal bool) {
+	switch tp, body := d.Bytes[0], d.Bytes[1:]; {
+	case tp == jsonInt, tp == jsonUint, tp == jsonFloat:
+		return Datum{Kind: Int + Kind(tp-jsonInt), Bits: binary.LittleEndian.Uint64(body)}, false
+	case tp == jsonString:
+		_, n := binary.Uvarint(body)
+		return NewString(body[n:]), false
+	case tp == jsonLiteral && body[0] != 0:
+		return NewInt(int64(body[0] & 1)), true
+	}
+	return Datum{}, false
+}

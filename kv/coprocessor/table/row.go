@@ -1,0 +1,167 @@
+// Rows. The value of a row has one of two formats. Format 1 is datums: a column's id, its value, and so on. Format 2 finds a
+// column without decoding the others:
+//
+//	128 │ flags │ values │ NULLs │ ids of the values │ ids of the NULLs │ where each value ends │ the values
+//	              2 bytes 2 bytes  1 byte each                            2 bytes each
+//
+// With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1, 2, 4 or 8 bytes, a string is
+// bare, and any other value is the body of its datum.
+
+package table
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+const (
+	// RowPrefixSize is the size of a row's key without the handle.
+	RowPrefixSize = 1 + 8 + 2
+
+	format2   = 128
+	flagLarge = 1
+)
+
+// RowDecoder decodes the rows of a table.
+type RowDecoder struct {
+	Columns    []Column
+	PrimaryKey []int64 // the columns of a common handle
+
+	row, handle, datums Row // reused
+}
+
+// Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
+func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
+	if len(key) <= RowPrefixSize || key[0] != 't' || string(key[9:RowPrefixSize]) != "_r" {
+		return nil, malformed("key of a row", key)
+	}
+	var stored storedRow
+	var err error
+	if len(value) > 0 && value[0] == format2 {
+		stored, err = parseRow(value)
+	} else {
+		r.datums, err = decodeAll(r.datums[:0], value)
+		stored.datums = r.datums
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.row, r.handle = r.row[:0], r.handle[:0]
+	for i := range r.Columns {
+		c := &r.Columns[i]
+		d, found, err := stored.find(c.ID, c.Kind())
+		if err == nil && (!found || c.Handle) {
+			d, err = r.absent(c, key)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.row = append(r.row, c.fit(d))
+	}
+	return r.row, nil
+}
+
+// absent returns a column that is not in the value of the row: it is in the key, or it was added after the row was written.
+func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
+	switch position := slices.Index(r.PrimaryKey, c.ID); {
+	case c.ID == PartitionColumn:
+		d, _, err = DecodeBody(FlagInt, key[1:])
+	case position >= 0:
+		if len(r.handle) == 0 {
+			r.handle, err = decodeAll(r.handle, key[RowPrefixSize:])
+		}
+		if position >= len(r.handle) {
+			return Datum{}, malformed("common handle", key)
+		}
+		d = r.handle[position]
+	case c.Handle || c.ID == HandleColumn:
+		d, _, err = DecodeBody(FlagInt, key[RowPrefixSize:])
+	default:
+		d = c.Default
+	}
+	return d, err
+}
+
+// storedRow is the value of a row. The zero value has no columns.
+type storedRow struct {
+	datums Row // of format 1
+
+	values             int // how many columns are not NULL
+	idSize, offsetSize int
+	ids, offsets, data []byte
+}
+
+// parseRow finds the parts of a value of format 2.
+func parseRow(b []byte) (storedRow, error) {
+	const headerSize = 6
+	if len(b) < headerSize {
+		return storedRow{}, malformed("row", b)
+	}
+	r := storedRow{values: int(binary.LittleEndian.Uint16(b[2:])), idSize: 1, offsetSize: 2}
+	if b[1]&flagLarge != 0 {
+		r.idSize, r.offsetSize = 4, 4
+	}
+	offsets := headerSize + (r.values+int(binary.LittleEndian.Uint16(b[4:])))*r.idSize
+	data := offsets + r.values*r.offsetSize
+	if len(b) < data {
+		return storedRow{}, malformed("row", b)
+	}
+	r.ids, r.offsets, r.data = b[headerSize:offsets], b[offsets:data], b[data:]
+	return r, nil
+}
+
+// find returns the value of a column, if the row has the column.
+func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
+	for i := 0; i+1 < len(r.datums); i += 2 {
+		if r.datums[i].Int() == id {
+			return r.datums[i+1], true, nil
+		}
+	}
+	for i := 0; i*r.idSize < len(r.ids); i++ {
+		if int64(element(r.ids, i, r.idSize)) != id {
+			continue
+		}
+		if i >= r.values {
+			return Datum{}, true, nil
+		}
+		start, end := uint64(0), element(r.offsets, i, r.offsetSize)
+		if i > 0 {
+			start = element(r.offsets, i-1, r.offsetSize)
+		}
+		if start > end || end > uint64(len(r.data)) {
+			return Datum{}, false, malformed("offsets of a row", r.offsets)
+		}
+		d, err = decodeValue(r.data[start:end], kind)
+		return d, true, err
+	}
+	return Datum{}, false, nil
+}
+
+// element returns element i of a list of little-endian numbers that have size bytes each.
+func element(list []byte, i, size int) (n uint64) {
+	for j := range size {
+		n |= uint64(list[i*size+j]) << (8 * j)
+	}
+	return n
+}
+
+var flagOfKind = [...]Flag{Float: FlagFloat, Decimal: FlagDecimal, JSON: FlagJSON, Vector: FlagVector}
+
+// decodeValue decodes a column in format 2.
+func decodeValue(b []byte, kind Kind) (Datum, error) {
+	switch kind {
+	case String:
+		return NewString(b), nil
+	case Int, Uint:
+		if n := len(b); n != 1 && n != 2 && n != 4 && n != 8 {
+			return Datum{}, malformed("integer", b)
+		}
+		bits, unused := element(b, 0, len(b)), 64-8*len(b)
+		if kind == Int {
+			return NewInt(int64(bits<<unused) >> unused), nil
+		}
+		return NewUint(bits), nil
+	}
+	d, _, err := DecodeBody(flagOfKind[kind], b)
+	return d, err
+}

@@ -1,0 +1,102 @@
+// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and keeps the better half. The last
+// of those is the bar that later rows have to pass. This takes as many comparisons as a heap, and equal rows keep their order.
+
+package coprocessor
+
+import (
+	"slices"
+
+	"tinykv/kv/coprocessor/expr"
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+type topN struct {
+	input      executor
+	n          uint64
+	orderBy    []expr.Expr
+	descending []bool      // for each of orderBy
+	best       []candidate // after fill: sorted, and not returned yet
+}
+
+type candidate struct {
+	row  table.Row // the values of orderBy, then the columns
+	size int
+}
+
+func newTopN(input *stage, env *expr.Env, plan *tipb.TopN) (*stage, error) {
+	t := &topN{input: input, n: plan.GetLimit()}
+	for _, item := range plan.GetOrderBy() {
+		e, err := env.Compile(item.GetExpr(), input.width)
+		if err != nil {
+			return nil, err
+		}
+		if !e.Ordered() {
+			return passAll(input), nil
+		}
+		t.orderBy, t.descending = append(t.orderBy, e), append(t.descending, item.GetDesc())
+	}
+	if len(plan.GetPartitionBy()) > 0 {
+		return passAll(input), nil
+	}
+	return &stage{executor: t, width: input.width}, nil
+}
+
+func (t *topN) next() (table.Row, bool, error) {
+	if len(t.best) == 0 {
+		if err := t.fill(); err != nil || len(t.best) == 0 {
+			return nil, false, err
+		}
+	}
+	row := t.best[0].row[len(t.orderBy):]
+	t.best = t.best[1:]
+	return row, true, nil
+}
+
+// fill reads rows until the input ends or the candidates take executorBytes.
+func (t *topN) fill() error {
+	defer t.trim()
+	var values, bar table.Row
+	for size := 0; size < executorBytes && t.n > 0; {
+		row, ok, err := t.input.next()
+		if !ok {
+			return err
+		}
+		if values, err = expr.EvalAll(values[:0], t.orderBy, row); err != nil {
+			return err
+		}
+		if bar != nil && t.compare(values, bar) >= 0 {
+			continue
+		}
+		values = append(values, row...)
+		kept, keptSize := values.Clone()
+		t.best, size = append(t.best, candidate{kept, keptSize}), size+keptSize
+		if uint64(len(t.best))/2 >= t.n {
+			size = t.trim()
+			bar = t.best[t.n-1].row
+		}
+	}
+	return nil
+}
+
+// trim sorts the candidates, keeps the first n, and returns their size.
+func (t *topN) trim() (size int) {
+	slices.SortStableFunc(t.best, func(a, b candidate) int { return t.compare(a.row, b.row) })
+	t.best = slices.Delete(t.best, int(min(t.n, uint64(len(t.best)))), len(t.best))
+	for _, c := range t.best {
+		size += c.size
+	}
+	return size
+}
+
+func (t *topN) compare(a, b table.Row) int {
+	for i := range t.orderBy {
+		switch order := t.orderBy[i].Compare(a[i], b[i]); {
+		case order != 0 && t.descending[i]:
+			return -order
+		case order != 0:
+			return order
+		}
+	}
+	return 0
+}

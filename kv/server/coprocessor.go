@@ -1,0 +1,64 @@
+// The coprocessor's call. It reads like KvScan, and package coprocessor computes the response.
+
+package server
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"tinykv/kv/coprocessor"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+	coprocessorpb "tinykv/proto/coprocessor"
+	"tinykv/proto/kvrpcpb"
+)
+
+// Coprocessor runs a part of a SQL query on one region.
+func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*coprocessorpb.Response, error) {
+	start := time.Now()
+	task := coprocessor.Request{
+		Kind: req.GetTp(), Plan: req.GetData(), PageRows: req.GetPagingSize(),
+		Elapsed: func() time.Duration { return time.Since(start) },
+	}
+	for _, r := range req.GetRanges() {
+		task.Ranges = append(task.Ranges, region.Range{Start: r.GetStart(), End: r.GetEnd()})
+	}
+	var result coprocessor.Result
+	err := s.readAt(ctx, req.GetContext(), req.GetStartTs(), nil, func(snap engine.Snapshot, read txn.Read) (err error) {
+		task.Read = read
+		result, err = coprocessor.Run(snap, task)
+		return err
+	})
+	resp := &coprocessorpb.Response{Data: result.Data}
+	switch {
+	case err != nil || result.Rest == nil:
+	case task.PageRows == 0 || task.Kind != coprocessor.Select:
+		err = s.splitForResponse(ctx, req.GetContext(), result.Rest)
+	case result.Descending:
+		resp.Range = &coprocessorpb.KeyRange{Start: result.Rest, End: task.Ranges[len(task.Ranges)-1].End}
+	default:
+		resp.Range = &coprocessorpb.KeyRange{Start: task.Ranges[0].Start, End: result.Rest}
+	}
+	return resp, err
+}
+
+// splitForResponse handles a response that is full at key, for a client that accepts no pages. That client wants one response for
+// each region, so the region splits there. The error makes the client ask each part.
+func (s *Server) splitForResponse(ctx context.Context, rc *kvrpcpb.Context, key []byte) error {
+	splitter, ok := s.storage.(Splitter)
+	if !ok {
+		return errors.New("the result is too large for one response, and the region of a standalone store can't split: " +
+			"set tidb_enable_paging, or use a cluster")
+	}
+	parts, err := splitter.SplitRegion(ctx, leaderOnly(rc), [][]byte{mvcc.NewKey(key)})
+	if err == nil {
+		return &region.EpochNotMatchError{Current: parts}
+	}
+	if regionError(err, nil) == nil && toStatus(err) == nil { // the request only reads, so the client may always repeat it
+		return &region.BusyError{Reason: "the result is too large for one response, and the region has yet to split: " + err.Error()}
+	}
+	return err
+}
