@@ -55,7 +55,8 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 
 	b.Press("k")
 	b.Await(`parseInt(document.querySelector(".member.selected .note").textContent) >= 12`) // "12 behind"
-	b.Await(`/^store \d+ killed; every region still has a majority$/.test($("summary").textContent)`)
+	b.Await(`/^store \d+ killed; every region still has a leader$/.test($("summary").textContent)`)
+	b.Await(`/the replica on store \d+ doesn't respond/.test($("problems").textContent)`)
 	if *picture != "" {
 		b.Save(*picture)
 	}

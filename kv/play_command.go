@@ -20,6 +20,7 @@ import (
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
 	"tinykv/kv/sys/listener"
+	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/tools/play/page"
 	"tinykv/kv/tools/shell"
@@ -175,7 +176,8 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 		err = s.RunOnce(ctx, words)
 		return output.String(), err
 	}
-	server := listener.NewHTTPServer(page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Run: run}), nil)
+	health := admin.Regions{Scheduler: c.Scheduler()}.Health
+	server := listener.NewHTTPServer(page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run}), nil)
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil

@@ -38,6 +38,7 @@ func (s ProgressState) String() string {
 // Invariants:
 //
 //	P1. match < next, and match never falls during the term: the member's log matches the leader's up to match.
+//	    The exception is a member whose disk has lost entries (forgotten.go).
 //	P2. In replicate, the entries match < i < next are in flight, and inflights bounds them.
 type progress struct {
 	id    uint64

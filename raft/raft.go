@@ -45,6 +45,8 @@ type raft struct {
 
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
 
+	forgotten uint64 // a committed index that this node has acknowledged and then lost, or 0: see forgotten.go
+
 	forwarded forwardedReads
 	outbox    outbox
 
@@ -151,7 +153,7 @@ func (r *raft) tick() {
 	r.tickForwardedReads()
 	if r.electionElapsed >= r.electionTimeout {
 		r.resetElectionTimer()
-		if r.promotable() {
+		if r.promotable() && r.mayLead(r.log.last()) {
 			r.campaign()
 		}
 	}
@@ -264,6 +266,9 @@ func (r *raft) refuseOldTerm(m *Message) {
 
 // stepInTerm processes a message of the current term, or a pre-vote.
 func (r *raft) stepInTerm(m *Message) error {
+	if (m.Type == MsgVote || m.Type == MsgPreVote) && !r.mayLead(m.Index) {
+		return nil
+	}
 	switch m.Type {
 	case MsgVote:
 		// A response may have taken this node to the candidate's term. Its promise to the leader of the last term, whose lease
@@ -299,6 +304,10 @@ func (r *raft) stepFromLeader(m *Message) error {
 	case MsgApp:
 		return r.handleAppend(m)
 	case MsgHeartbeat:
+		if m.Commit > r.log.last() {
+			r.noticeLoss(m)
+			return nil
+		}
 		r.handleHeartbeat(m)
 	case MsgSnap:
 		return r.handleSnapshot(m)
@@ -318,6 +327,9 @@ func (r *raft) stepToLeader(m *Message) error {
 	p.active = true
 	r.ackRound(p, m.Context)
 	if m.Type == MsgHeartbeatResp {
+		if m.Reject {
+			p.forgetMatch(m.Hint)
+		}
 		r.handleHeartbeatResp(p)
 		return nil
 	}

@@ -233,12 +233,9 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// handleHeartbeat is the follower's side of a heartbeat. A correct leader's commit index is never beyond this log, so the
-// follower ignores a commit index that is.
+// handleHeartbeat is the follower's side of a heartbeat whose commit index is within the log.
 func (r *raft) handleHeartbeat(m *Message) {
-	if m.Commit <= r.log.last() {
-		r.log.commitTo(m.Commit)
-	}
+	r.log.commitTo(m.Commit)
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})
 }
 

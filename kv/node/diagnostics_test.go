@@ -42,7 +42,7 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // the functions that may use a method
 		"ChangePeer": {"execute"}, "ReplaceVoter": {"execute"}, "TransferLeader": {"execute"}, "MergeRegion": {"execute"},
-		"execute":     {"sendHeartbeats"},
+		"execute":     {"sendRegionHeartbeats"},
 		"SplitRegion": {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
 	}
 	files, err := filepath.Glob("*.go")

@@ -8,10 +8,8 @@ import (
 
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/transport"
+	"tinykv/scheduler/client"
 )
-
-// reservedBytes is what snapshots leave free on the disk: for the raft log, and for the tables of the engines.
-const reservedBytes = 256 << 20
 
 // diskSpaceGuard receives snapshots only while there is disk space for them.
 type diskSpaceGuard struct {
@@ -22,8 +20,9 @@ type diskSpaceGuard struct {
 // ReceiveSnapshot implements transport.Handler. The sender gets the error and tries again later.
 func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 	return g.Handler.ReceiveSnapshot(ctx, from, func() (snapshot.Chunk, error) {
-		if capacity, available := g.space(); capacity > 0 && available < reservedBytes {
-			return nil, fmt.Errorf("the disk has %d MiB left, of which %d are reserved: make room on it", available>>20, reservedBytes>>20)
+		var disk client.StoreStats
+		if disk.Capacity, disk.Available = g.space(); disk.Available < disk.Reserve() {
+			return nil, fmt.Errorf("the disk has %d MiB left, of which %d are reserved: make room on it", disk.Available>>20, disk.Reserve()>>20)
 		}
 		return next()
 	})

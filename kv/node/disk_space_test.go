@@ -31,6 +31,7 @@ func (r *chunkCounter) ReceiveSnapshot(_ context.Context, _ uint64, next func() 
 }
 
 func TestSnapshotsLeaveDiskSpaceForTheStore(t *testing.T) {
+	const reservedBytes = 64 << 20
 	for _, c := range []struct {
 		name                string
 		capacity, available uint64 // each chunk takes one byte
@@ -39,6 +40,7 @@ func TestSnapshotsLeaveDiskSpaceForTheStore(t *testing.T) {
 	}{
 		{"enough", 1 << 40, reservedBytes + 100, 10, ""},
 		{"not enough for all", 1 << 40, reservedBytes + 5, 6, "make room"},
+		{"a tiny disk", 50 << 20, 6 << 20, 10, ""},
 		{"none", 1 << 40, 0, 0, "has 0 MiB left"},
 		{"unknown", 0, 0, 10, ""},
 	} {

@@ -6,10 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
-	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/scheduler/client"
@@ -18,15 +18,14 @@ import (
 // heartbeatInterval is the time between two heartbeats of the store, and of a region that hasn't changed.
 const heartbeatInterval = 10 * time.Second
 
-// heartbeats remembers what the scheduler knows.
+// heartbeats remembers what the scheduler knows of the regions.
 type heartbeats struct {
 	*membership
 	storage storage
 	stream  *client.Heartbeats
-	store   time.Time // of the last heartbeat of the store
-	peers   int       // number of peers in that heartbeat
 	regions map[uint64]regionHeartbeat
-	stores  map[uint64]bool // of the peers of its regions, since the last heartbeat of the store
+	stores  map[uint64]bool // of the peers of its regions, since loaded
+	loaded  time.Time       // when stores was last cleared
 }
 
 // orderLimit bounds the execution of an order.
@@ -41,9 +40,70 @@ type regionHeartbeat struct {
 	sent    time.Time
 }
 
-// sendHeartbeats reports each change of a region at once, and everything every heartbeatInterval, until ctx ends. It carries out
-// the orders that the scheduler responds with. It returns an error if the store was removed from the cluster.
-func (m *membership) sendHeartbeats(ctx context.Context, s storage) error {
+// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its problems or the number of its peers change,
+// until ctx ends. It never waits for the disk. It returns an error if the store was removed from the cluster.
+func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
+	var (
+		m        = n.membership
+		last     client.StoreStats
+		sent     time.Time
+		failures uint64
+		lastErr  error
+	)
+	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
+		stats := n.storeStats(s)
+		if time.Since(sent) < heartbeatInterval && failures == m.failures.Load() && stats.RegionCount == last.RegionCount &&
+			slices.EqualFunc(stats.Problems, last.Problems, client.Problem.Continues) {
+			continue
+		}
+		last, sent, failures = stats, time.Now(), m.failures.Load()
+		health, err := m.sendStore(ctx, stats)
+		if errors.Is(err, client.ErrTombstone) {
+			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
+		}
+		if err != nil && ctx.Err() == nil {
+			m.failures.Add(1)
+			health = client.Health{{Kind: "no-scheduler", Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
+				Remedy: "start the schedulers, or check the network; the store goes on serving clients that know it"}}
+			if lastErr == nil || errors.Is(err, client.ErrOtherCluster) && !errors.Is(lastErr, client.ErrOtherCluster) {
+				m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", m.adviseRecovery(err))
+			}
+		}
+		lastErr = err
+		n.self.update(func(h *selfHealth) { h.scheduler = health })
+	}
+	return nil
+}
+
+func (n *Node) storeStats(s storage) client.StoreStats {
+	problems, disk := n.self.read()
+	return client.StoreStats{
+		StoreID: n.StoreID(), RegionCount: uint32(len(s.Views())), Capacity: disk.capacity, Available: disk.available, UsedSize: disk.used,
+		Busy: problems.Has(client.StuckDisk),
+		StoreReport: client.StoreReport{
+			Problems: problems, ClockMillis: time.Now().UnixMilli(), MaxRegionBytes: n.cfg.RegionMaxSize, MaxRegionKeys: n.cfg.RegionMaxKeys,
+		},
+	}
+}
+
+// sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.
+func (m *membership) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	health, err := m.scheduler.StoreHeartbeat(ctx, stats)
+	if !errors.Is(err, client.ErrUnknownStore) {
+		return health, err
+	}
+	if _, err := m.register(ctx); err != nil {
+		return nil, err
+	}
+	m.failures.Add(1)
+	return m.scheduler.StoreHeartbeat(ctx, stats)
+}
+
+// sendRegionHeartbeats reports each change of a region at once, and all regions every heartbeatInterval, until ctx ends. It carries
+// out the orders that the scheduler responds with.
+func (m *membership) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
 	execute := func(o client.Order) {
@@ -59,24 +119,18 @@ func (m *membership) sendHeartbeats(ctx context.Context, s storage) error {
 	defer h.stream.Close()
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()
-	var last error
-	for {
+	for failures := m.failures.Load(); ; {
+		if now := m.failures.Load(); now != failures {
+			failures, h.regions, h.loaded = now, nil, time.Time{}
+		}
 		changed := s.Changed()
-		err := h.send(ctx, s.Views())
-		if errors.Is(err, client.ErrTombstone) {
-			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
+		if h.send(ctx, s.Views()) != nil {
+			m.failures.Add(1)
+			changed = nil // wait for the ticker
 		}
-		if err != nil && ctx.Err() == nil {
-			if last == nil || errors.Is(err, client.ErrOtherCluster) && !errors.Is(last, client.ErrOtherCluster) {
-				m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", m.adviseRecovery(err))
-			}
-			changed = nil                         // wait for the ticker
-			h.store, h.regions = time.Time{}, nil // the scheduler may have lost everything when it is back
-		}
-		last = err
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-changed:
 		case <-ticker.C:
 		}
@@ -86,11 +140,8 @@ func (m *membership) sendHeartbeats(ctx context.Context, s storage) error {
 func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	if since := time.Since(h.store); since >= heartbeatInterval || since >= heartbeatInterval/10 && len(views) != h.peers {
-		if err := h.sendStore(ctx, len(views)); err != nil {
-			return err
-		}
-		h.store, h.peers, h.stores = time.Now(), len(views), map[uint64]bool{}
+	if time.Since(h.loaded) >= heartbeatInterval {
+		h.loaded, h.stores = time.Now(), map[uint64]bool{}
 	}
 	if h.noteStores(views) { // followers don't talk to each other until their leader fails, and then the scheduler may be down, too
 		if err := h.loadAddresses(ctx); err != nil {
@@ -123,27 +174,6 @@ func (h *heartbeats) noteStores(views []replica.View) bool {
 	return len(h.stores) > before
 }
 
-// sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.
-func (h *heartbeats) sendStore(ctx context.Context, regions int) error {
-	used, err := usedSize(h.data)
-	if err != nil {
-		return err
-	}
-	capacity, available := h.system.diskSpace(h.dir.Engine())
-	stats := client.StoreStats{
-		StoreID: h.dir.Identity().StoreID, RegionCount: uint32(regions), Capacity: capacity, Available: available, UsedSize: used,
-	}
-	err = h.scheduler.StoreHeartbeat(ctx, stats)
-	if !errors.Is(err, client.ErrUnknownStore) {
-		return err
-	}
-	h.regions = nil
-	if _, err := h.register(ctx); err != nil {
-		return err
-	}
-	return h.scheduler.StoreHeartbeat(ctx, stats)
-}
-
 // sendRegion reports a region, unless the last heartbeat is recent and nothing has changed. It returns the last heartbeat of the
 // region.
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
@@ -152,26 +182,11 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 	if !v.Reports() || next == last && time.Since(last.sent) < heartbeatInterval {
 		return last, nil
 	}
-	size, err := h.storage.regionSize(v.Region)
-	if err != nil {
-		return last, err
-	}
-	err = h.stream.Send(ctx, client.RegionInfo{
+	size, _ := h.storage.regionSize(v.Region) // a damaged file must not silence the other regions
+	err := h.stream.Send(ctx, client.RegionInfo{
 		Region: v.Region, Leader: v.Peer, Term: v.Term, ApproximateSize: size.bytes, ApproximateKeys: size.keys,
 		Learners: v.Learners, Pending: v.Pending, Down: v.Down, Flow: h.storage.regionFlow(v),
 	})
 	next.sent = time.Now()
 	return next, err
-}
-
-// usedSize returns about how many bytes the data takes.
-func usedSize(db engine.Engine) (total uint64, err error) {
-	for _, cf := range engine.CFs {
-		size, err := db.ApproximateSize(cf, nil, nil)
-		if err != nil {
-			return 0, err
-		}
-		total += size
-	}
-	return total, nil
 }

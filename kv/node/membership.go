@@ -15,6 +15,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tinykv/kv/engine"
@@ -54,6 +55,9 @@ type membership struct {
 
 	api        client.API // of the cluster
 	registered bool       // the scheduler may know the store
+
+	// failures counts the heartbeats that have failed. After one, the scheduler may have lost everything, so all is reported again.
+	failures atomic.Uint64
 
 	mu        sync.Mutex // guards addresses
 	addresses map[uint64]string

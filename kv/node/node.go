@@ -54,6 +54,7 @@ type Node struct {
 	dir        *datadir.Dir
 	membership *membership
 	storage    storage
+	self       selfHealth
 	err        chan error
 
 	closing sync.Once
@@ -102,10 +103,11 @@ func (n *Node) start(ctx context.Context) error {
 	n.storage = s
 	n.serve(s, ports)
 	n.goUntilClosed(func(ctx context.Context) {
-		if err := n.membership.sendHeartbeats(ctx, s); err != nil {
+		if err := n.sendStoreHeartbeats(ctx, s); err != nil {
 			n.fail(err)
 		}
 	})
+	n.goUntilClosed(func(ctx context.Context) { n.membership.sendRegionHeartbeats(ctx, s) })
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_SERVING)
 	return nil
 }
@@ -119,6 +121,8 @@ type storage interface {
 	Views() []replica.View
 	// Changed returns a channel that is closed when a leader, an epoch or the list of regions changes.
 	Changed() <-chan struct{}
+	// DiskWait returns for how long the store's oldest write or sync has been running.
+	DiskWait() time.Duration
 	// regionSize returns the approximate size of a region that the store leads.
 	regionSize(r region.Region) (regionSize, error)
 	// regionFlow returns how much clients read and write in a region that the store leads.
@@ -285,6 +289,7 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
 	n.registry.MustRegister(metrics)
+	n.watchHealth(s, metrics)
 	options := server.Options{
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
 		ImportDir: n.cfg.DataDir,

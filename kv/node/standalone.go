@@ -20,6 +20,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/raft"
+	"tinykv/scheduler/balance"
 	"tinykv/scheduler/client"
 	scheduler "tinykv/scheduler/node"
 )
@@ -68,6 +69,7 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	s, err := scheduler.Start(ctx, scheduler.Config{
 		Listener: lis, DataDir: n.dir.Scheduler(), AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
 		TLS: n.cfg.TLS, API: n.cfg.API, Logger: n.cfg.Logger, AllowedHosts: n.cfg.hosts(n.cfg.SchedulerAddr),
+		Balance: balance.Options{Replicas: 1},
 	})
 	if err != nil {
 		return err
@@ -97,6 +99,9 @@ func (*standaloneStore) execute(context.Context, client.Order) error { return ni
 
 // Views implements storage: there is one region, and it never changes.
 func (s *standaloneStore) Views() []replica.View { return []replica.View{s.view} }
+
+// DiskWait implements storage. Only the probe watches the disk of a standalone store.
+func (*standaloneStore) DiskWait() time.Duration { return 0 }
 
 // Changed implements storage.
 func (*standaloneStore) Changed() <-chan struct{} { return nil }

@@ -2,7 +2,7 @@
 //
 //	/metrics       for Prometheus
 //	/debug/pprof   profiles of the Go runtime
-//	/healthz       200 while the store serves
+//	/healthz       the problems of the store; 503 if one is critical
 //	/status        admin.Status, as JSON
 //	/config        what TiKV's tools ask a store for, as JSON
 //
@@ -65,7 +65,7 @@ func (n *Node) statusPage(s storage) *http.ServeMux {
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
 	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("/healthz", n.healthz)
 	mux.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) {
 		status, err := n.status(s)
 		if err != nil {

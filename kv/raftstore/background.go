@@ -50,6 +50,7 @@ func (s *RaftStore) reportEnd(e store.Event, err error) {
 
 // syncData makes the writes to the data durable.
 func (s *RaftStore) syncData() error {
+	defer s.waitFor(dataSync).Store(0)
 	flush := func() error { return s.opts.Data.Write(&engine.Batch{}, engine.Synced) }
 	if err := s.between(beforeSyncData, flush, afterSyncData); err != nil {
 		return fmt.Errorf("sync the data: %w", err)
@@ -60,6 +61,7 @@ func (s *RaftStore) syncData() error {
 
 // syncLog makes the writes to the raft log durable.
 func (s *RaftStore) syncLog() error {
+	defer s.waitFor(logSync).Store(0)
 	begun := time.Now()
 	if err := s.between(beforeSyncLog, s.opts.SyncLog, afterSyncLog); err != nil {
 		return fmt.Errorf("sync the raft log: %w", err)
@@ -70,6 +72,7 @@ func (s *RaftStore) syncLog() error {
 
 // apply decodes committed writes and writes them to the data.
 func (s *RaftStore) apply(e store.Apply) error {
+	defer s.waitFor(applyTask).Store(0)
 	batches, err := e.Job.Batches()
 	if err != nil {
 		return err

@@ -109,6 +109,7 @@ func (l *loop) turn() bool {
 		return false
 	}
 	l.metrics.turns.Inc()
+	defer l.waitFor(turnEffects).Store(0)
 	for _, e := range effects {
 		if err := l.carryOut(e); err != nil {
 			l.core.Fail(err)

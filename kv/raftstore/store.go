@@ -120,9 +120,10 @@ type RaftStore struct {
 	queue      *queue
 	views      *views
 	background *background
-	checksums  sync.Map      // region id -> its last *checksumJob
-	nextID     atomic.Uint64 // of requests
-	stopped    chan struct{} // is closed when the loop has ended
+	checksums  sync.Map               // region id -> its last *checksumJob
+	waits      [numWaits]atomic.Int64 // when each began, on the clock, plus 1; 0: it isn't running
+	nextID     atomic.Uint64          // of requests
+	stopped    chan struct{}          // is closed when the loop has ended
 	closing    sync.Once
 }
 
@@ -132,7 +133,7 @@ func Open(o Options) (*RaftStore, error) {
 	c, err := store.Open(store.Config{
 		ClusterID: o.ClusterID, StoreID: o.StoreID, Log: o.Log, Data: o.Data,
 		Rand: rand.New(rand.NewPCG(o.Seed, o.StoreID)), TickInterval: o.TickInterval, Raft: o.Raft, Limits: o.Limits,
-		HibernateTicks: o.HibernateTicks, AsyncApply: o.AsyncApply, AsyncLogWrites: o.SyncLog != nil,
+		HibernateTicks: o.HibernateTicks, CheckFollowerStores: true, AsyncApply: o.AsyncApply, AsyncLogWrites: o.SyncLog != nil,
 		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks, // they renew no lease, and they are most of what an idle store does
 	})
 	if err != nil {

@@ -4,8 +4,10 @@ package server
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,7 +31,12 @@ type Metrics struct {
 	duration *prometheus.HistogramVec
 	running  prometheus.Gauge
 	frame    prometheus.Histogram
+
+	overloads atomic.Uint64
 }
+
+// Overloads returns how many requests were refused because too many were in progress, or there was no memory for their responses.
+func (m *Metrics) Overloads() uint64 { return m.overloads.Load() }
 
 // NewMetrics returns metrics that are zero.
 func NewMetrics() *Metrics {
@@ -79,6 +86,9 @@ func (m *Metrics) observe(method string, took time.Duration, err error, req any)
 		outcome = "ok"
 	case regionError(err, req) != nil:
 		outcome = "region_error"
+		if errors.Is(err, errTooManyRequests) || errors.Is(err, errNoMemory) {
+			m.overloads.Add(1)
+		}
 	case toStatus(err) != nil:
 		outcome = "status"
 	case keyError(err).GetAbort() == "":

@@ -159,7 +159,7 @@ func (p *process) open() (core, error) {
 	asyncApply, asyncLogWrites := p.c.switches()
 	opened, err := store.Open(store.Config{ClusterID: clusterID, StoreID: p.id, Log: p.raftLog, Data: p.engine,
 		Rand: rand.New(p.coreSource()), TickInterval: tick, Raft: p.c.opts.Raft, Limits: p.c.limits,
-		HibernateTicks: p.c.hibernateTicks(), AsyncApply: asyncApply, AsyncLogWrites: asyncLogWrites})
+		HibernateTicks: p.c.hibernateTicks(), CheckFollowerStores: true, AsyncApply: asyncApply, AsyncLogWrites: asyncLogWrites})
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,9 @@ type Balancer struct {
 	targets map[uint64]uint64    // the source of a merge, by its target
 	small   []uint64             // regions that wait until fewer merges run
 
+	timeouts map[uint64]timeout // recent ones, by region
+	avoided  map[uint64]int64   // when a learner last failed on a store
+
 	groups map[string]map[uint64]bool // regions that were scattered, by group
 
 	pausedUntil int64
@@ -65,7 +68,7 @@ type seen struct {
 // New returns a balancer without operators. The silence of a store counts from now at the earliest.
 func New(opts Options, now int64) *Balancer {
 	b := &Balancer{started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
-		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}}
+		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}, timeouts: map[uint64]timeout{}, avoided: map[uint64]int64{}}
 	b.SetOptions(opts)
 	return b
 }
@@ -106,11 +109,8 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 		b.started = now
 	}
 	b.patrol = now
-	for id, o := range b.running {
-		if r, known := c.RegionByID(id); !known || o.isVoid(&r, now) || o.hasLostTarget(c) {
-			delete(b.running, id)
-		}
-	}
+	b.forgetFailures(now)
+	maps.DeleteFunc(b.running, func(_ uint64, o *Operator) bool { return b.hasEnded(c, o, now) })
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
 	all := b.survey(c, now)
 	for _, r := range all.fullestFirst(b.nextRegions(c)) {
@@ -145,6 +145,9 @@ func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 func (b *Balancer) choose(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) *Operator {
 	settled := b.isSettled(r, now)
 	if o := all.followPolicy(r); o != nil { // first, because it takes only a moment
+		return o
+	}
+	if o := b.repair(c, all, r, settled, now); o != nil {
 		return o
 	}
 	if o := all.checkCandidates(r, settled); o != nil && !all.isWasteful(r, o) {
@@ -198,8 +201,8 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 	if o == nil {
 		return Step{}, false
 	}
-	r, known := c.RegionByID(regionID)
-	if !known || o.isVoid(&r, now) || o.hasLostTarget(c) {
+	r, _ := c.RegionByID(regionID)
+	if b.hasEnded(c, o, now) {
 		delete(b.running, regionID)
 		return Step{}, false
 	}
@@ -240,7 +243,7 @@ func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, 
 	for _, p := range r.Region.Peers {
 		concerned := p.StoreID == step.Store || step.Kind == Merge
 		info, err := c.Store(p.StoreID)
-		isHealthy := err == nil && b.responds(&info, now) && !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
+		isHealthy := err == nil && b.responds(&info, now) && !info.Stats.IsStuck() && !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
 		switch {
 		case concerned && step.Kind == Remove:
 		case concerned && !isHealthy:

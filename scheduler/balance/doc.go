@@ -25,13 +25,18 @@
 // Invariants:
 //
 //	B1  a step leaves a region with a majority of voters that respond and have the data
-//	B2  a region has at most one operator. It ends when the region is changed by anyone else, or when a step takes too long
+//	B2  a region has at most one operator. It ends when the region is changed by anyone else, when a step takes too long,
+//	    or when the store that should get a replica or the leadership fails
 //	B3  a store receives at most AddLimit replicas at a time
-//	B4  a replica is added before another one is removed
+//	B4  a replica is added before another one is removed, unless it replaces a broken one on the same store
 //	B5  the same events lead to the same decisions
 //
 // A learner that remains when an operator ends, as after a restart of the scheduler, is promoted; then the region has a replica too many, and
 // the worst one is removed. So operators need not be durable.
+//
+// A single replica is treated as if its store were lost if that store is out of space, if it has not responded to its leader for
+// DownAfter, or if it is a learner that can't catch up (repair.go). [Balancer.Health] says what is wrong with the cluster, and what the
+// balancer does about it.
 //
 // People move replicas and leaders by operators, too (manual.go); stores take orders from nowhere else. For a minute after such a
 // change, the region only gets replicas that it lacks. Otherwise the next patrol could undo the change.

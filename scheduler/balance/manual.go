@@ -63,7 +63,7 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		case unknown != nil || target.lost || has && !slices.Contains(r.Learners, added.ID):
 			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet", to, regionID)
 		case !target.accepts:
-			return nil, notNow("store %d can't take a replica: it is disconnected, busy, or has less than %d GiB free", to, minAvailable>>30)
+			return nil, notNow("store %d can't take a replica: it is disconnected, stuck or low on space, or a learner has just failed there", to)
 		}
 	}
 	if from == r.Leader.StoreID && slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID }) {

@@ -35,7 +35,7 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 	}
 	for i := range neighbours {
 		target := &neighbours[i]
-		if target.ApproximateSize < r.ApproximateSize || !b.mayMerge(all, target, now) {
+		if target.ApproximateSize < r.ApproximateSize || !b.mayMerge(all, target, now) || wouldSplit(c, r, target) {
 			continue // the smaller region moves
 		}
 		if steps := all.mergeSteps(r, target); steps != nil && (best == nil || len(steps) < len(best.Steps)) {
@@ -43,6 +43,15 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 		}
 	}
 	return best
+}
+
+// wouldSplit reports whether a merged region would be so large that its store might split it again. Sizes are estimates, so a
+// third of the store's limit stays free.
+func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
+	info, _ := c.Store(target.Leader.StoreID)
+	exceeds := func(size, limit uint64) bool { return limit > 0 && size > limit/3*2 }
+	return exceeds(r.ApproximateSize+target.ApproximateSize, info.Stats.MaxRegionBytes) ||
+		exceeds(r.ApproximateKeys+target.ApproximateKeys, info.Stats.MaxRegionKeys)
 }
 
 // resumeMerges starts the merges that had to wait for others. The empty regions of a deleted table lie side by side. Without

@@ -50,10 +50,14 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID
-	_, ok := s.Balancer.Order(s.View, id, s.Now+9*time.Minute.Milliseconds())
+	s.Now += 9 * time.Minute.Milliseconds()
+	s.ReportStores()
+	_, ok := s.Balancer.Order(s.View, id, s.Now)
 	assert.False(t, ok, "the learner exists")
 	assert.Len(t, s.Balancer.Operators(), 1, "it may be waiting for a snapshot")
-	_, _ = s.Balancer.Order(s.View, id, s.Now+11*time.Minute.Milliseconds())
+	s.Now += 2 * time.Minute.Milliseconds()
+	s.ReportStores()
+	_, _ = s.Balancer.Order(s.View, id, s.Now)
 	assert.Empty(t, s.Balancer.Operators())
 }
 
@@ -95,7 +99,7 @@ func TestMovePromotesAndDemotesInOneStep(t *testing.T) {
 }
 
 // An operator may start while the removal of its target is being saved.
-func TestLearnerOnARemovedStoreGetsNoVote(t *testing.T) {
+func TestRemovedStoreGetsNoLearner(t *testing.T) {
 	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
 	s.AddRegions(1, 3)
 	target := s.Join("", 1<<40)
@@ -106,12 +110,8 @@ func TestLearnerOnARemovedStoreGetsNoVote(t *testing.T) {
 	require.NoError(t, err)
 	s.View.Commit(removal)
 	s.CarryOut()
-	r := s.Regions()[0]
-	require.Len(t, r.Learners, 1)
-	r.Pending = nil
-	s.Report(r)
-	step, ordered := s.Balancer.Order(s.View, id, s.Now)
-	assert.False(t, ordered, "%v", step)
+	assert.Empty(t, s.Regions()[0].Learners)
+	assert.Empty(t, s.Balancer.Operators())
 }
 
 func TestOrderWithoutAResultIsRepeatedLessAndLessOften(t *testing.T) {

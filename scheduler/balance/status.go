@@ -12,11 +12,12 @@ import (
 // StoreStatus combines the state of a store with its silence.
 type StoreStatus string
 
-// The statuses, with PD's names.
+// The statuses, with PD's names. PD has none for Stuck.
 const (
 	Up           StoreStatus = "Up"
 	Disconnected StoreStatus = "Disconnected" // silent: it gets no replicas and no leaders
 	Down         StoreStatus = "Down"         // silent for Options.DownAfter: its replicas are replaced
+	Stuck        StoreStatus = "Stuck"        // its disk hangs: it gets no replicas, and loses its leaders
 	Offline      StoreStatus = "Offline"
 	Tombstone    StoreStatus = "Tombstone"
 )
@@ -32,6 +33,8 @@ func (b *Balancer) StoreStatus(s *cluster.StoreInfo, now int64) StoreStatus {
 		return Down
 	case b.silence(s, now) >= disconnectedAfter:
 		return Disconnected
+	case s.Stats.IsStuck():
+		return Stuck
 	}
 	return Up
 }

@@ -12,8 +12,6 @@ import (
 const (
 	// replicaCost is added to the size of each replica. An empty one also takes memory and heartbeats.
 	replicaCost = 1 << 20
-	// minAvailable is the free disk space, in bytes, that a store needs to get replicas.
-	minAvailable = 1 << 30
 	// unknownCapacity is the assumed capacity, in bytes, of a store that reports none.
 	unknownCapacity = 1 << 40
 )
@@ -31,6 +29,8 @@ type store struct {
 	responds bool
 	lost     bool // its replicas must leave
 	accepts  bool // it may get replicas
+
+	outOfSpace bool // its replicas must leave, but work meanwhile
 }
 
 // load says how full a store is.
@@ -68,13 +68,14 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 			}
 			s.location = append(s.location, value)
 		}
-		if s.policy = info.Store.Leaders; s.policy == cluster.EvictLeaders {
+		if s.policy = info.Store.Leaders; s.policy == cluster.EvictLeaders || info.Stats.IsStuck() {
+			s.policy = cluster.EvictLeaders
 			s.leaders += evictedLeaders
 		}
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
-		hasSpace := info.Stats.Capacity == 0 || info.Stats.Available >= minAvailable
-		if s.accepts = isUp && s.responds && hasSpace && !info.Stats.Busy; s.accepts {
+		s.outOfSpace = s.responds && isOutOfSpace(&info.Stats)
+		if s.accepts = isUp && s.responds && !isLowOnSpace(&info.Stats) && !info.Stats.Busy && b.avoided[s.id] == 0; s.accepts {
 			all.accepting = append(all.accepting, s)
 		}
 	}

@@ -4,7 +4,11 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
@@ -120,16 +124,23 @@ func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 		})
 }
 
-// StoreHeartbeat reports the statistics of a store. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
-func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) error {
-	return c.call(ctx, fmt.Sprintf("report on store %d", stats.StoreID),
+// StoreHeartbeat reports the statistics of a store, and returns the problems of that store which only the scheduler sees. Errors:
+// ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
+func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
+	report, _ := json.Marshal(stats.StoreReport) // it has only strings and numbers
+	err = c.call(metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report)), fmt.Sprintf("report on store %d", stats.StoreID),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+			var trailer metadata.MD
 			res, err := pd.StoreHeartbeat(ctx, &pdpb.StoreHeartbeatRequest{Header: h, Stats: &pdpb.StoreStats{
 				StoreId: stats.StoreID, Capacity: stats.Capacity, Available: stats.Available, UsedSize: stats.UsedSize,
 				RegionCount: stats.RegionCount, IsBusy: stats.Busy,
-			}})
+			}}, grpc.Trailer(&trailer))
+			for _, value := range trailer.Get(cluster.HealthKey) {
+				_ = json.Unmarshal([]byte(value), &health) // the heartbeat has arrived all the same
+			}
 			return callError(err, res.GetHeader())
 		})
+	return health, err
 }
 
 // Store returns the store with an id. Errors: ErrNotBootstrapped, ErrUnknownStore.

@@ -137,7 +137,8 @@ func TestStoreLifecycle(t *testing.T) {
 	store := client.Store{ID: 1, Address: "kv1:20161", Labels: []client.Label{{Key: "zone", Value: "eu1"}},
 		Version: "0.1"}
 	require.NoError(t, c.PutStore(ctx, store))
-	require.NoError(t, c.StoreHeartbeat(ctx, client.StoreStats{StoreID: 1, Capacity: 1000, Available: 900}))
+	_, err = c.StoreHeartbeat(ctx, client.StoreStats{StoreID: 1, Capacity: 1000, Available: 900})
+	require.NoError(t, err)
 	got, err := c.Store(ctx, 1)
 	require.NoError(t, err)
 	require.Equal(t, "kv1:20161", got.Store.Address)

@@ -10,15 +10,18 @@ import (
 
 // Types of the scheduler, so that callers need no other package.
 type (
-	Store      = cluster.Store
-	StoreInfo  = cluster.StoreInfo
-	StoreStats = cluster.StoreStats
-	Label      = cluster.Label
-	RegionInfo = cluster.RegionInfo
-	Flow       = cluster.Flow
-	Rate       = cluster.Rate
-	Timestamp  = tso.Timestamp
-	API        = cluster.API
+	Store       = cluster.Store
+	StoreInfo   = cluster.StoreInfo
+	StoreStats  = cluster.StoreStats
+	StoreReport = cluster.StoreReport
+	Problem     = cluster.Problem
+	Health      = cluster.Health
+	Label       = cluster.Label
+	RegionInfo  = cluster.RegionInfo
+	Flow        = cluster.Flow
+	Rate        = cluster.Rate
+	Timestamp   = tso.Timestamp
+	API         = cluster.API
 )
 
 // The APIs of a cluster.
@@ -26,6 +29,9 @@ const (
 	TxnAPI = cluster.TxnAPI
 	RawAPI = cluster.RawAPI
 )
+
+// StuckDisk is the kind of Problem for which a store loses its leaders.
+const StuckDisk = cluster.StuckDisk
 
 // States of a Store.
 const (

@@ -28,6 +28,10 @@ type RegionInfo struct {
 	Learners []uint64 // have no vote
 	Pending  []uint64 // miss log entries, and can't replace another peer yet
 	Down     []uint64 // don't respond to the leader
+
+	// Times by the scheduler's clock, in milliseconds since 1970; 0: unknown.
+	Reported  int64 // when this heartbeat arrived
+	DownSince int64 // when a heartbeat first had this Down; RegionHeartbeat sets it
 }
 
 // HeartbeatResult is what a heartbeat has changed.
@@ -49,6 +53,12 @@ func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 	if err := checkRegion(info); err != nil {
 		return HeartbeatResult{}, err
 	}
+	if len(info.Down) > 0 {
+		info.DownSince = info.Reported
+		if old := c.regions.byID[info.Region.ID]; old != nil && slices.Equal(old.Down, info.Down) {
+			info.DownSince = old.DownSince
+		}
+	}
 	return c.updateWithFlow(info)
 }
 
@@ -69,6 +79,9 @@ func (c *Cluster) RegionByID(id uint64) (RegionInfo, bool) {
 func (c *Cluster) ScanRegions(keys region.Range, limit int) []RegionInfo {
 	return c.regions.scan(keys, limit)
 }
+
+// CoversAllKeys reports whether the region of every key is known.
+func (c *Cluster) CoversAllKeys() bool { return c.regions.coverAllKeys() }
 
 // RegionCount returns how many regions are known.
 func (c *Cluster) RegionCount() int { return len(c.regions.ordered) }

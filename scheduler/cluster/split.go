@@ -43,7 +43,7 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 		}
 	}
 	for _, r := range parts {
-		info := RegionInfo{Region: r}
+		info := RegionInfo{Region: r, Reported: before.Reported}
 		info.Leader, _ = r.PeerOn(before.Leader.StoreID)
 		for _, p := range r.Peers {
 			if old, _ := before.Region.PeerOn(p.StoreID); slices.Contains(before.Learners, old.ID) {

@@ -52,7 +52,8 @@ type StoreStats struct {
 	Available   uint64 // bytes
 	UsedSize    uint64 // bytes
 	RegionCount uint32
-	Busy        bool
+	Busy        bool // it should get no replicas
+	StoreReport
 }
 
 // Load is what the regions of the view put on a store.

@@ -1,7 +1,9 @@
 // Package httpapi is what a scheduler serves over HTTP: the part of PD's API that pd-ctl uses most, and metrics.
 //
-//	/pd/api/v1/members, leader, health, ping    members.go      every scheduler responds
-//	/pd/api/v1/stores, store                    stores.go       ┐
+//	/pd/api/v1/members, leader, ping            members.go      every scheduler responds
+//	/pd/api/v1/health                           health.go       the same
+//	/pd/api/v1/problems, /healthz               health.go       ┐
+//	/pd/api/v1/stores, store                    stores.go       │
 //	/pd/api/v1/regions, region, hotspot         regions.go      │
 //	/pd/api/v1/operators                        operators.go    │ the leader responds, and the others redirect to it
 //	/pd/api/v1/schedulers, scheduler-config     schedulers.go   │

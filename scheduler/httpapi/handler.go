@@ -45,6 +45,8 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 		"GET /members": a.members,
 		"GET /leader":  a.leader,
 
+		"GET /problems": a.problems,
+
 		"GET /stores":            a.inspect(stores),
 		"GET /store/{id}":        a.inspect(storeByID),
 		"DELETE /store/{id}":     a.drain,
@@ -87,6 +89,7 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	for route, e := range a.tidbRoutes() {
 		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
 	}
+	mux.HandleFunc("GET /healthz", a.healthz)
 	mux.Handle("GET /metrics", metricsHandler(s))
 	mux.Handle("/", a.serve(unknownRoute))
 	return mux

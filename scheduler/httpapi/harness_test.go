@@ -68,6 +68,7 @@ func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 		Peers: []region.Peer{{ID: id + 1, StoreID: 1}, {ID: id + 2, StoreID: 2}, {ID: id + 3, StoreID: 3}},
 	}
 	info.Leader, info.Term = info.Region.Peers[0], 1
+	info.Reported = (1e9 + h.seconds.Load()) * 1000
 	_, err := h.server.Schedule(func(s server.State) ([]balance.Operator, error) {
 		_, err := s.Cluster.RegionHeartbeat(info)
 		return nil, err

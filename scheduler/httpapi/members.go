@@ -1,23 +1,17 @@
-// The schedulers and their health.
+// The schedulers.
 
 package httpapi
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"strings"
-	"sync"
-	"time"
 
 	"google.golang.org/grpc/status"
 
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/server"
 )
-
-// pingLimit is how long a healthy scheduler may take to respond.
-const pingLimit = 3 * time.Second
 
 func ping(*http.Request) (any, error) { return "ok", nil }
 
@@ -48,41 +42,4 @@ func (a *api) otherLeader(r *http.Request) (string, bool) {
 		return "", false
 	}
 	return urls[0], !strings.HasSuffix(urls[0], "//"+r.Host)
-}
-
-type healthJSON struct {
-	Name       string   `json:"name"`
-	MemberID   uint64   `json:"member_id"`
-	ClientURLs []string `json:"client_urls"`
-	Health     bool     `json:"health"`
-}
-
-func (a *api) health(r *http.Request) (any, error) {
-	res, err := a.getMembers(r)
-	if err != nil {
-		return nil, err
-	}
-	all := make([]healthJSON, len(res.GetMembers()))
-	var pings sync.WaitGroup
-	for i, m := range res.GetMembers() {
-		urls := m.GetClientUrls() // none if the member has never started
-		pings.Go(func() {
-			all[i] = healthJSON{m.GetName(), m.GetMemberId(), urls, len(urls) > 0 && a.responds(r.Context(), urls[0])}
-		})
-	}
-	pings.Wait()
-	return all, nil
-}
-
-func (a *api) responds(ctx context.Context, url string) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, url+prefix+"/ping", nil)
-	if err != nil {
-		return false
-	}
-	res, err := a.others.Do(req)
-	if err != nil {
-		return false
-	}
-	defer res.Body.Close()
-	return res.StatusCode == http.StatusOK
 }

@@ -21,7 +21,9 @@ var (
 		"Stores by state, replicas (region_count), leaders, and bytes of all disks.", []string{"type"}, nil)
 	storeDesc = prometheus.NewDesc("pd_scheduler_store_status",
 		"Replicas of a store, their size in MiB, its leaders, and bytes of its disk.", []string{"address", "store", "type"}, nil)
-	regionsDesc = prometheus.NewDesc("pd_regions_status", "Regions with a problem.", []string{"type"}, nil)
+	regionsDesc  = prometheus.NewDesc("pd_regions_status", "Regions with a problem.", []string{"type"}, nil)
+	problemsDesc = prometheus.NewDesc("tinykv_problems",
+		"Schedulers, stores or regions with a problem in the view of health.", []string{"kind", "severity"}, nil)
 )
 
 // metricsHandler also serves the default registry, which has the metrics of etcd and of the Go runtime.
@@ -36,7 +38,7 @@ type stateMetrics struct{ server *server.Server }
 
 // Describe implements prometheus.Collector.
 func (stateMetrics) Describe(c chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{roleDesc, clusterDesc, storeDesc, regionsDesc} {
+	for _, d := range []*prometheus.Desc{roleDesc, clusterDesc, storeDesc, regionsDesc, problemsDesc} {
 		c <- d
 	}
 }
@@ -44,10 +46,12 @@ func (stateMetrics) Describe(c chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m stateMetrics) Collect(c chan<- prometheus.Metric) {
 	leads := uint64(0)
+	health, _ := m.server.Health()
 	_ = m.server.Inspect(func(s server.State) error { // an error means that another scheduler leads
 		leads = 1
 		collectStores(c, s)
-		collectRegions(c, s)
+		collectRegions(c, s, health)
+		collectProblems(c, health)
 		return nil
 	})
 	c <- gauge(roleDesc, leads, "PD")
@@ -71,7 +75,7 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 			c <- gauge(storeDesc, value, info.Store.Address, strconv.FormatUint(info.Store.ID, 10), kind)
 		}
 	}
-	for _, state := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down, balance.Offline, balance.Tombstone} {
+	for _, state := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down, balance.Stuck, balance.Offline, balance.Tombstone} {
 		c <- gauge(clusterDesc, states[state], "store_"+strings.ToLower(string(state))+"_count")
 	}
 	for kind, value := range totals {
@@ -79,16 +83,20 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 	}
 }
 
-func collectRegions(c chan<- prometheus.Metric, s server.State) {
-	all := allRegions(s)
-	for name, check := range checks {
-		count := uint64(0)
-		for i := range all {
-			if check(s, &all[i]) {
-				count++
-			}
-		}
-		c <- gauge(regionsDesc, count, strings.TrimSuffix(name, "-region")+"-region-count")
+func collectRegions(c chan<- prometheus.Metric, s server.State, health cluster.Health) {
+	failed := failedChecks(s, health)
+	for _, name := range checks {
+		c <- gauge(regionsDesc, uint64(len(failed[name])), strings.TrimSuffix(name, "-region")+"-region-count")
+	}
+}
+
+func collectProblems(c chan<- prometheus.Metric, health cluster.Health) {
+	counts := map[[2]string]uint64{}
+	for _, p := range health {
+		counts[[2]string{p.Kind, p.Severity()}] += uint64(max(1, len(p.Regions)))
+	}
+	for labels, count := range counts {
+		c <- gauge(problemsDesc, count, labels[:]...)
 	}
 }
 

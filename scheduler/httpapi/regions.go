@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"strings"
 
 	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
 )
@@ -58,7 +58,7 @@ type downPeerJSON struct {
 	Peer peerJSON `json:"peer"`
 }
 
-func fromRegion(info *cluster.RegionInfo) regionJSON {
+func fromRegion(s server.State, info *cluster.RegionInfo) regionJSON {
 	r, flow := info.Region, info.Flow
 	out := regionJSON{
 		ID: r.ID, StartKey: fmt.Sprintf("%X", r.Range.Start), EndKey: fmt.Sprintf("%X", r.Range.End),
@@ -72,7 +72,7 @@ func fromRegion(info *cluster.RegionInfo) regionJSON {
 			peer.RoleName, peer.IsLearner = "Learner", true
 		}
 		out.Peers = append(out.Peers, peer)
-		if p == info.Leader {
+		if p == info.Leader && s.Balancer.IsLed(s.Cluster, info, s.Now) {
 			out.Leader = peer
 		}
 		if slices.Contains(info.Down, p.ID) {
@@ -85,10 +85,10 @@ func fromRegion(info *cluster.RegionInfo) regionJSON {
 	return out
 }
 
-func fromRegions(infos []cluster.RegionInfo) any {
+func fromRegions(s server.State, infos []cluster.RegionInfo) any {
 	all := make([]regionJSON, len(infos))
 	for i := range infos {
-		all[i] = fromRegion(&infos[i])
+		all[i] = fromRegion(s, &infos[i])
 	}
 	return map[string]any{"count": len(all), "regions": all}
 }
@@ -97,7 +97,7 @@ func allRegions(s server.State) []cluster.RegionInfo {
 	return s.Cluster.ScanRegions(region.Range{}, math.MaxInt)
 }
 
-func regions(s server.State, _ *http.Request) (any, error) { return fromRegions(allRegions(s)), nil }
+func regions(s server.State, _ *http.Request) (any, error) { return fromRegions(s, allRegions(s)), nil }
 
 func regionByID(s server.State, r *http.Request) (any, error) {
 	id, err := pathID(r)
@@ -108,7 +108,7 @@ func regionByID(s server.State, r *http.Request) (any, error) {
 	if !known {
 		return nil, fmt.Errorf("region %d: %w: %s/regions lists all", id, errNotFound, prefix)
 	}
-	return fromRegion(&info), nil
+	return fromRegion(s, &info), nil
 }
 
 func regionByKey(s server.State, r *http.Request) (any, error) {
@@ -122,7 +122,7 @@ func regionByKey(s server.State, r *http.Request) (any, error) {
 	if !known {
 		return nil, fmt.Errorf("the region of key %q is unknown at present: try again", key)
 	}
-	return fromRegion(&info), nil
+	return fromRegion(s, &info), nil
 }
 
 func toKey(text, format string) ([]byte, error) {
@@ -153,7 +153,7 @@ func regionsInRange(s server.State, r *http.Request) (any, error) {
 	if err := cmp.Or(startErr, endErr, limitErr); err != nil {
 		return nil, err
 	}
-	return fromRegions(s.Cluster.ScanRegions(region.Range{Start: start, End: end}, limit)), nil
+	return fromRegions(s, s.Cluster.ScanRegions(region.Range{Start: start, End: end}, limit)), nil
 }
 
 func regionsOnStore(s server.State, r *http.Request) (any, error) {
@@ -161,38 +161,48 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fromRegions(slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool {
+	return fromRegions(s, slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool {
 		_, has := info.Region.PeerOn(id)
 		return !has
 	})), nil
 }
 
-// checks are the problems that a region can have.
-var checks = map[string]func(server.State, *cluster.RegionInfo) bool{
-	"miss-peer": func(s server.State, r *cluster.RegionInfo) bool {
-		return len(r.Region.Peers) < s.Balancer.Options().Replicas
-	},
-	"extra-peer": func(s server.State, r *cluster.RegionInfo) bool {
-		return len(r.Region.Peers) > s.Balancer.Options().Replicas
-	},
-	"down-peer":    func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Down) > 0 },
-	"pending-peer": func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Pending) > 0 },
-	"learner-peer": func(_ server.State, r *cluster.RegionInfo) bool { return len(r.Learners) > 0 },
-	"empty-region": func(_ server.State, r *cluster.RegionInfo) bool { return r.Term != 0 && r.ApproximateSize < 1<<20 },
-	"offline-peer": func(s server.State, r *cluster.RegionInfo) bool {
-		return slices.ContainsFunc(r.Region.Peers, func(p region.Peer) bool {
-			info, _ := s.Cluster.Store(p.StoreID) // an unknown store is not offline
-			return info.Store.State == cluster.Offline
-		})
-	},
+// checks are the names of PD's checks of regions. Most are kinds of problems in the view of health.
+var checks = []string{
+	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", balance.NoLeader, balance.NoMajority, "offline-peer", "pending-peer",
+	"slow-operator",
+}
+
+// failedChecks returns the regions that each check finds, in key order.
+func failedChecks(s server.State, health cluster.Health) map[string][]cluster.RegionInfo {
+	kinds, found := map[uint64][]string{}, map[string][]cluster.RegionInfo{}
+	for _, p := range health {
+		for _, id := range p.Regions {
+			kinds[id] = append(kinds[id], p.Kind)
+		}
+	}
+	for _, r := range allRegions(s) {
+		failed := kinds[r.Region.ID]
+		if len(r.Learners) > 0 {
+			failed = append(failed, "learner-peer")
+		}
+		if r.Term != 0 && r.ApproximateSize < 1<<20 {
+			failed = append(failed, "empty-region")
+		}
+		slices.Sort(failed)
+		for _, name := range slices.Compact(failed) {
+			found[name] = append(found[name], r)
+		}
+	}
+	return found
 }
 
 func checkRegions(s server.State, r *http.Request) (any, error) {
-	check, known := checks[r.PathValue("check")]
-	if !known {
-		return nil, fmt.Errorf("check %q: %w: use one of %v", r.PathValue("check"), errNotFound, slices.Sorted(maps.Keys(checks)))
+	check := r.PathValue("check")
+	if !slices.Contains(checks, check) {
+		return nil, fmt.Errorf("check %q: %w: use one of %v", check, errNotFound, checks)
 	}
-	return fromRegions(slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool { return !check(s, &info) })), nil
+	return fromRegions(s, failedChecks(s, s.Balancer.Health(s.Cluster, s.Now))[check]), nil
 }
 
 // orders are the figures by which regions can be ranked.
@@ -214,7 +224,7 @@ func topRegions(s server.State, r *http.Request) (any, error) {
 	}
 	all := allRegions(s)
 	slices.SortFunc(all, func(a, b cluster.RegionInfo) int { return cmp.Compare(figure(b), figure(a)) })
-	return fromRegions(all[:min(limit, len(all))]), nil
+	return fromRegions(s, all[:min(limit, len(all))]), nil
 }
 
 // hotStores are hot replicas by store. Their flow is per second.

@@ -25,6 +25,7 @@ import (
 	"tinykv/kv/sys/security"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/httpapi"
 	"tinykv/scheduler/server"
 )
 
@@ -111,6 +112,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.server = server.Start(server.Options{
 		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
+		Checks: []server.Check{httpapi.CheckOthers(m, cfg.Name, cfg.TLS.Transport())},
 	})
 	n.serve(&cfg) // first, because no scheduler can lead until an administrator has cleared an alarm of etcd at this port
 	if err := n.server.AwaitLeader(ctx); err != nil {

@@ -72,6 +72,7 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 	info := cluster.RegionInfo{
 		Region: regionpb.ToRegion(req.GetRegion()), Leader: regionpb.ToPeer(req.GetLeader()), Term: req.GetTerm(),
 		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Flow: toFlow(req),
+		Reported: l.now().UnixMilli(),
 	}
 	for _, p := range req.GetRegion().GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {

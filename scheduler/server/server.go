@@ -55,6 +55,7 @@ type Options struct {
 	Recover     *Recovery         // nil: continue with the records as they are
 	Balance     balance.Options
 	API         cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
+	Checks      []Check     // run every two seconds, also while no scheduler leads
 
 	// HasTiDB reports whether TiDB has ever started on the cluster. nil: it has not.
 	HasTiDB func(context.Context) (bool, error)
@@ -73,6 +74,8 @@ type Server struct {
 	leader       atomic.Pointer[leader] // nil: this server does not lead
 	noElection   atomic.Pointer[error]  // why the last campaign has failed; nil: it hasn't
 	otherCluster atomic.Uint64          // the last cluster for which this scheduler got a request by mistake
+
+	checked, health atomic.Pointer[cluster.Health] // the last results of Options.Checks, and of Health
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -106,6 +109,9 @@ func Start(opts Options) *Server {
 	}
 	pdpb.RegisterPDServer(s.grpc, s)
 	s.registerResourceGroups()
+	s.checked.Store(&cluster.Health{})
+	s.health.Store(&cluster.Health{})
+	s.campaigner.Go(s.watchHealth)
 	s.campaigner.Go(s.campaign)
 	return s
 }

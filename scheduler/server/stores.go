@@ -237,16 +237,19 @@ func (s *Server) GetAllStores(_ context.Context, req *pdpb.GetAllStoresRequest) 
 
 // StoreHeartbeat records the statistics of a store.
 func (s *Server) StoreHeartbeat(
-	_ context.Context, req *pdpb.StoreHeartbeatRequest,
+	ctx context.Context, req *pdpb.StoreHeartbeatRequest,
 ) (*pdpb.StoreHeartbeatResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
 		return nil, err
 	}
-	now := l.now().UnixMilli()
+	now, stats := l.now().UnixMilli(), toStats(req.GetStats())
+	stats.StoreReport = storeReport(ctx)
 	l.mu.Lock()
-	err = l.cluster.StoreHeartbeat(toStats(req.GetStats()), now)
+	previous, _ := l.cluster.Store(stats.StoreID) // StoreHeartbeat returns the same error
+	err = l.cluster.StoreHeartbeat(stats, now)
 	l.mu.Unlock()
+	s.sendHealth(ctx, &previous)
 	h, err := s.reply(err)
 	if err != nil {
 		return nil, err

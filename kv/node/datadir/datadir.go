@@ -113,6 +113,9 @@ func (d *Dir) Raft() string { return d.file(raftName) }
 // Snapshots returns the directory of the snapshots that a replicated store receives.
 func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 
+// Probe returns the file that the store writes to see whether its disk works.
+func (d *Dir) Probe() string { return d.file("PROBE") }
+
 // Join saves the ids of the store. Call it before the store uses them: see invariant 3.
 func (d *Dir) Join(ids IDs) error {
 	id := d.identity

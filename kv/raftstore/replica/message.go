@@ -27,7 +27,8 @@ type Message struct {
 	Raft        raft.Message // its From and To are the ids of the peers above
 }
 
-// IsStoreHeartbeat reports whether the message is a store's heartbeat, which stands for all hibernating regions that the store leads.
+// IsStoreHeartbeat reports whether the message is a store's heartbeat, which stands for all hibernating regions that the store leads,
+// or the answer to one.
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
 
 // addRange adds Range to those messages of this peer that can create their receiver.

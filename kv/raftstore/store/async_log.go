@@ -42,6 +42,9 @@ func (s *Store) delayPromises(w *replica.Work) {
 	if !s.cfg.AsyncLogWrites {
 		return
 	}
+	if s.syncHangs() {
+		w.Immediate = nil // even without another write, the others must elect new leaders
+	}
 	q := &s.logSync
 	if w.Durability == engine.Synced {
 		if s.mustSyncInLoop(w) {
@@ -68,12 +71,14 @@ func (s *Store) delayPromises(w *replica.Work) {
 //
 //   - Effects other than promises depend on the sync: the records of new regions, the installation of a snapshot, or a view with a
 //     new term.
-//   - The running sync has taken an election timeout. If the disk hangs, the loop must hang, too. Otherwise the store's leaders
-//     would keep sending heartbeats, and never answer a write.
+//   - The running sync hangs. Then the loop must hang, too, or writes would pile up in memory.
 func (s *Store) mustSyncInLoop(w *replica.Work) bool {
-	timeout := time.Duration(s.cfg.Raft.ElectionTicks) * s.cfg.TickInterval
-	return len(w.Created) > 0 || len(w.Installs) > 0 || slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) ||
-		s.logSync.covered != nil && s.nextTick-s.logSync.started >= timeout
+	return len(w.Created) > 0 || len(w.Installs) > 0 || slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) || s.syncHangs()
+}
+
+// syncHangs reports whether the running sync has taken an election timeout.
+func (s *Store) syncHangs() bool {
+	return s.logSync.covered != nil && s.nextTick-s.logSync.started >= time.Duration(s.cfg.Raft.ElectionTicks)*s.cfg.TickInterval
 }
 
 // startLogSync adds a SyncLog to the effects of a turn if one is needed and none is running. It follows the turn's WriteLog, or comes

@@ -26,6 +26,10 @@ type remoteStore struct {
 	leaders     int    // leaders there whose followers hibernate here
 	incarnation uint64 // of that store, from the last append of these leaders
 	silent      int    // ticks since its last sign of life
+
+	// Only for followers.go.
+	asks       bool // it has sent a heartbeat, and gets an answer in the next turn
+	unanswered int  // ticks since its last answer, while it has followers
 }
 
 // remote returns the remote store with this id, which it adds if necessary.

@@ -156,7 +156,7 @@ func (s *Store) cancel(e *Cancel) {
 func (s *Store) receive(msg *replica.Message) {
 	s.stats.MessagesReceived++
 	if msg.IsStoreHeartbeat() && msg.To.StoreID == s.cfg.StoreID {
-		s.heardFrom(msg)
+		s.receiveStoreMessage(msg)
 		return
 	}
 	p, err := s.targetPeer(msg)

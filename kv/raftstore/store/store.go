@@ -47,6 +47,9 @@ type Config struct {
 	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating regions. It should be less than half of
 	// ElectionTicks, so that one may be lost. Default: as for the heartbeats of a region.
 	StoreHeartbeatTicks int
+	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates notices a lost follower (followers.go).
+	// All stores of a cluster need the same value.
+	CheckFollowerStores bool
 
 	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites syncs the log in the background
 	// (effect SyncLog). The loop continues meanwhile.
@@ -95,8 +98,9 @@ type Store struct {
 	awake            []*peer       // get ticks; the others hibernate
 	remotes          []remoteStore // ascending by store
 	remotesAt        time.Duration
-	heartbeatElapsed int    // ticks since the last heartbeats to remote stores
-	incarnation      uint64 // a random number, not 0, that tells other stores that this one has restarted
+	followersAt      time.Duration // nextTick when checkFollowerStores last counted
+	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
+	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
 	answers []replica.Answer // to refused requests, for the next turn

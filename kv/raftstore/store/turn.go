@@ -115,6 +115,7 @@ func (s *Store) gather() []Effect {
 func (s *Store) takePending(w *replica.Work) {
 	w.Answers, s.answers = s.answers, nil
 	w.Discards, s.turn.refused = s.turn.refused, nil
+	s.checkFollowerStores(w)
 	s.tickRemotes(w)
 	s.releasePromises(w)
 }

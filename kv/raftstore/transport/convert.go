@@ -171,8 +171,9 @@ func checkMessage(m *storepb.Message) error {
 	switch {
 	case m == nil:
 		return fmt.Errorf("missing")
-	case m.RegionId == 0 && m.Incarnation != 0 && m.FromPeer == 0 && m.ToPeer == 0 && m.Type == storepb.MessageType_HEARTBEAT:
-		return nil // a store heartbeat
+	case m.RegionId == 0 && m.Incarnation != 0 && m.FromPeer == 0 && m.ToPeer == 0 &&
+		(m.Type == storepb.MessageType_HEARTBEAT || m.Type == storepb.MessageType_HEARTBEAT_RESPONSE):
+		return nil // a store heartbeat, or its answer
 	case m.RegionId == 0:
 		return fmt.Errorf("region_id: 0")
 	case m.FromPeer == 0:

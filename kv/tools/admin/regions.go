@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -130,12 +131,22 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 
 // callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls for these requests.
 func (r Regions) callScheduler(ctx context.Context, method, path string, body []byte) error {
+	return r.askScheduler(ctx, method, path, body, ignoreBody)
+}
+
+// Health returns the scheduler's view of health.
+func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error) {
+	err = r.askScheduler(ctx, http.MethodGet, "/problems", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&health) })
+	return health, err
+}
+
+func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	members, err := r.Scheduler.Members(ctx)
 	if err != nil {
 		return err
 	}
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
-	return call(ctx, r.TLS, method, leader+"/pd/api/v1"+path, bytes.NewReader(body), ignoreBody)
+	return call(ctx, r.TLS, method, leader+"/pd/api/v1"+path, bytes.NewReader(body), read)
 }
 
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {

@@ -3,8 +3,10 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,7 +17,7 @@ import (
 
 func clusterCommands() []command {
 	return []command{
-		{name: "status", short: "summarize the cluster", run: runStatus},
+		{name: "status", short: "summarize the cluster, and list its problems", run: runStatus},
 		{name: "members", short: "list the schedulers", run: runMembers},
 		{name: "stores", short: "list the stores", run: runStores},
 		{
@@ -40,13 +42,18 @@ func clusterCommands() []command {
 }
 
 type tableResult struct {
-	Columns []string   `json:"columns"`
-	Rows    [][]string `json:"rows"`
-	footer  string
+	Columns  []string         `json:"columns"`
+	Rows     [][]string       `json:"rows"`
+	Problems scheduler.Health `json:"problems,omitempty"`
+	footer   string
 }
 
 func (t tableResult) text() string {
-	return joinLines(alignColumns(append([][]string{t.Columns}, t.Rows...)), t.footer)
+	text := alignColumns(append([][]string{t.Columns}, t.Rows...))
+	if len(t.Problems) > 0 {
+		text = joinLines(text, t.Problems.String())
+	}
+	return joinLines(text, t.footer)
 }
 
 func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
@@ -66,13 +73,22 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tableResult{Columns: []string{"NAME", "VALUE"}, Rows: [][]string{
+	health, err := s.opts.Regions.Health(ctx)
+	if err != nil {
+		return nil, err
+	}
+	summary := "ok"
+	if len(health) > 0 {
+		summary = health[0].Severity()
+	}
+	return tableResult{Columns: []string{"NAME", "VALUE"}, Problems: health, Rows: [][]string{
 		{"cluster", strconv.FormatUint(members.ClusterID, 10)},
 		{"schedulers", fmt.Sprintf("%d, leader %s at %s", len(members.Members), members.Leader.Name,
 			strings.Join(members.Leader.URLs, ","))},
 		{"stores", strconv.Itoa(len(stores))},
 		{"regions", countText(len(regions), maxRegionsShown)},
 		{"timestamp", formatTimestamp(ts)},
+		{"health", summary},
 	}}, nil
 }
 
@@ -107,6 +123,11 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	}
 	t := tableResult{Columns: []string{"STORE", "ADDRESS", "STATE", "REGIONS", "USED", "FREE", "LAST HEARTBEAT", "VERSION",
 		"LABELS"}}
+	health, err := s.opts.Regions.Health(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t.Problems = slices.DeleteFunc(health, func(p scheduler.Problem) bool { return p.Store == 0 })
 	for _, listed := range stores {
 		info, err := s.opts.Cluster.Store(ctx, listed.Store.ID) // the list has no statistics
 		if err != nil {
@@ -117,7 +138,7 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 			labels = append(labels, l.Key+"="+l.Value)
 		}
 		t.Rows = append(t.Rows, []string{
-			strconv.FormatUint(info.Store.ID, 10), info.Store.Address, stateName(info.Store),
+			strconv.FormatUint(info.Store.ID, 10), info.Store.Address, stateName(info.Store, t.Problems),
 			strconv.FormatUint(uint64(info.Stats.RegionCount), 10), showBytes(info.Stats.UsedSize),
 			showBytes(info.Stats.Available),
 			sinceHeartbeat(info.LastMillis), info.Store.Version, strings.Join(labels, ","),
@@ -157,14 +178,18 @@ func parseStoreID(arg []byte) (id uint64, err error) {
 	return id, err
 }
 
-func stateName(s scheduler.Store) string {
-	switch s.State {
-	case scheduler.Up:
-		return "up"
-	case scheduler.Offline:
-		return "offline"
+// stateName returns the kinds of a store's problems, or "up". A store that is being drained is "offline", too.
+func stateName(s scheduler.Store, health scheduler.Health) string {
+	var kinds []string
+	if s.State == scheduler.Offline {
+		kinds = []string{"offline"}
 	}
-	return "removed"
+	for _, p := range health {
+		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) { // a store's own problem explains those of its replicas
+			kinds = append(kinds, p.Kind)
+		}
+	}
+	return cmp.Or(strings.Join(kinds, ","), "up")
 }
 
 // sinceHeartbeat returns the time since a store's last heartbeat.

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	scheduler "tinykv/scheduler/client"
 )
 
 // Processes are the stores of a cluster that the shell can kill, pause and cut off. Their errors have one line.
@@ -72,8 +74,12 @@ func processCommands(p Processes) []command {
 		return c
 	}
 	commands := []command{
-		{name: "status", short: "show the stores: leader, term, applied index, entries in the log",
-			run: func(ctx context.Context, _ *Shell, _ input) (result, error) { return processTable(p.List(ctx)), nil }},
+		{name: "status", short: "show the stores: leader, term, applied index, entries in the log; and all problems",
+			run: func(ctx context.Context, s *Shell, _ input) (result, error) {
+				t := processTable(p.List(ctx))
+				t.Problems = HealthOf(ctx, s.opts.Regions.Health)
+				return t, nil
+			}},
 		one(command{name: "kill", short: "kill a store, as kill -9 does", example: []string{"kill 2"},
 			long: "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.", run: now(p.Kill)}),
 		one(command{name: "restart", short: "start a store again", run: on(p.Restart)}),
@@ -100,6 +106,20 @@ func processCommands(p Processes) []command {
 			run: runHeal(p)},
 		one(command{name: "leader", short: "transfer leadership to a store", run: on(p.TransferLeader)}),
 	)
+}
+
+// healthLimit bounds a request for the view of health. The scheduler is down if a standalone store was killed.
+const healthLimit = time.Second
+
+// HealthOf returns the view of health that ask returns soon, or else the problem that there is none.
+func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
+	ctx, cancel := context.WithTimeout(ctx, healthLimit)
+	defer cancel()
+	health, err := ask(ctx)
+	if err != nil {
+		return scheduler.Health{{Kind: "no-scheduler", Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"}}
+	}
+	return health
 }
 
 func runFill(ctx context.Context, s *Shell, in input) (result, error) {

@@ -62,7 +62,7 @@ func (n *fakeProcesses) List(context.Context) []Process {
 func runProcessCommands(t *testing.T, n *fakeProcesses, lines ...string) string {
 	t.Helper()
 	var out bytes.Buffer
-	s := New(Options{Out: &out, Processes: n})
+	s := New(Options{Out: &out, Processes: n, Regions: newMemoryCluster()})
 	for _, line := range lines {
 		if err := s.RunLine(t.Context(), line); err != nil {
 			fmt.Fprintln(&out, "error:", err)

@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/region"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc/memcomparable"
+	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
 )
 
@@ -183,6 +184,16 @@ func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []sche
 	if err != nil {
 		return t, err
 	}
+	health, err := s.opts.Regions.Health(ctx)
+	if err != nil {
+		return t, err
+	}
+	leaderless := map[uint64]bool{}
+	for _, p := range health {
+		for _, id := range p.Regions {
+			leaderless[id] = leaderless[id] || p.Kind == balance.NoLeader || p.Kind == balance.NoMajority
+		}
+	}
 	t.Columns = []string{"REGION", "START", "END", "SIZE", "EPOCH", "STORES", "LEADER"}
 	for _, info := range infos {
 		r := info.Region
@@ -190,7 +201,9 @@ func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []sche
 		if len(r.Range.End) > 0 {
 			end = boundaryText(api, r.Range.End)
 		}
-		if info.Leader != (region.Peer{}) {
+		if leaderless[r.ID] {
+			leader = "none"
+		} else if info.Leader != (region.Peer{}) {
 			leader = strconv.FormatUint(info.Leader.StoreID, 10)
 		}
 		var stores []uint64

@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -21,6 +22,22 @@ func (m *memoryCluster) record(what string, ids ...uint64) error {
 
 func (m *memoryCluster) Status(context.Context) (map[uint64]admin.RegionStatus, error) {
 	return map[uint64]admin.RegionStatus{2: {Size: 3 << 20}}, nil
+}
+
+func (m *memoryCluster) Health(context.Context) (scheduler.Health, error) {
+	return slices.Clone(m.health), nil
+}
+
+func TestCommandsShowTheViewOfHealth(t *testing.T) {
+	m := newMemoryCluster()
+	assert.Regexp(t, `health +ok`, runLines(t, m, "status"))
+	m.health = scheduler.Health{
+		{Kind: "disconnected", Critical: true, Store: 1, What: "no heartbeat", Remedy: "start it"},
+		{Kind: "no-majority", Critical: true, Regions: []uint64{2}, What: "no majority", Remedy: "start them"},
+	}
+	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`, runLines(t, m, "status"))
+	assert.Regexp(t, `kv:1 +disconnected .*\ncritical: store 1: no heartbeat; start it\n$`, runLines(t, m, "stores"))
+	assert.Regexp(t, `(?m)^2 .* none$`, runLines(t, m, "regions"))
 }
 
 func (m *memoryCluster) TransferLeader(_ context.Context, region, store uint64) error {

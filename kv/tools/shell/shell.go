@@ -45,8 +45,9 @@ type Cluster interface {
 	Timestamp(ctx context.Context) (scheduler.Timestamp, error)
 }
 
-// Regions changes the leaders and replicas of regions, and asks their leaders for the status. It is an admin.Regions.
+// Regions changes the leaders and replicas of regions, and asks for their status and health. It is an admin.Regions.
 type Regions interface {
+	Health(ctx context.Context) (scheduler.Health, error)
 	Status(ctx context.Context) (map[uint64]admin.RegionStatus, error)
 	TransferLeader(ctx context.Context, region, store uint64) error
 	AddPeer(ctx context.Context, region, store uint64) error

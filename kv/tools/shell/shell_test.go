@@ -23,6 +23,7 @@ import (
 
 // memoryCluster is a KV, a Cluster and Regions.
 type memoryCluster struct {
+	health scheduler.Health
 	pairs  map[string]string
 	ttls   map[string]time.Duration
 	failed error // if set, every call fails with it

@@ -222,8 +222,8 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
 	p.forbid(complete, by[balance.AddLearner] != nil && by[balance.AddLearner] != to, "the new learner is promoted")
 	if len(p.learners) > 0 {
-		s := cmp.Or(to, from)
-		p.forbid(complete, !slices.Contains(p.learners, s) || s.lost != (s == from) || to != nil && from != nil || next != nil,
+		s := cmp.Or(to, from) // the given code removes a learner from a silent store before check runs
+		p.forbid(complete, !slices.Contains(p.learners, s) || (s.lost || !s.responds) != (s == from) && s.lost != (s == from) || to != nil && from != nil || next != nil,
 			"a learner is promoted, or removed if its store is lost")
 		return
 	}

@@ -37,12 +37,13 @@ type files struct {
 	spare  int   // the number of spare segments
 	sealed []int // the sizes of the sealed segments, oldest first
 
-	syncMu   sync.Mutex // is held while a block is written; guards the next five fields
+	syncMu   sync.Mutex // is held while a block is written; guards the next six fields
 	active   uint32
 	file     vfs.File // of the active segment
 	fileSize int
-	unused   []byte // memory for a later block
-	failure  error  // of a write or a sync; it is final
+	unused   []byte            // memory for a later block
+	empty    [headerBytes]byte // memory for confirm
+	failure  error             // of a write or a sync; it is final
 
 	blockMu sync.Mutex // guards all below; lock syncMu first
 	block   []byte     // the next block, or empty
@@ -82,7 +83,9 @@ func (f *files) sync() error {
 	f.block, f.offset, f.unused = f.unused, offset+len(block), nil
 	f.blockMu.Unlock()
 	if f.failure == nil && len(block) > 0 {
-		f.failure = f.writeBlock(block, offset)
+		if f.failure = f.writeBlock(block, offset); f.failure == nil {
+			f.failure = f.confirm(offset + len(block))
+		}
 	}
 	if cap(block) <= 2*bufferBytes {
 		f.unused = block[:0]
@@ -96,13 +99,20 @@ func (f *files) writeBlock(block []byte, offset int) error {
 	if _, err := f.file.WriteAt(block, int64(offset)); err != nil {
 		return err
 	}
-	if end := offset + len(block); end > f.fileSize {
+	if end := offset + len(block); end+headerBytes > f.fileSize {
 		f.fileSize = end + min(end, growBytes)
 		if _, err := f.file.WriteAt(zeros[:f.fileSize-end], int64(end)); err != nil {
 			return err
 		}
 	}
 	return f.file.SyncData()
+}
+
+// confirm writes an empty block after a block that is durable (S4). It needs no sync, and the next block overwrites it.
+func (f *files) confirm(offset int) error {
+	finishBlock(f.empty[:], f.active, offset)
+	_, err := f.file.WriteAt(f.empty[:], int64(offset))
+	return err
 }
 
 // rotate seals the active segment and starts the next one (S2), in a spare file if there is one.

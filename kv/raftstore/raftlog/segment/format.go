@@ -1,4 +1,4 @@
-// The format of a segment. It is a sequence of blocks, and an empty block seals it. A block holds the records of whole batches.
+// The format of a segment. It is a sequence of blocks, and an empty block ends it. A block holds the records of whole batches.
 //
 //	block    segment u32, offset u32, length u32, crc32c u32; records
 //	record   length u32; kind, region; then by kind:

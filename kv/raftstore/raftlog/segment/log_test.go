@@ -91,18 +91,18 @@ func TestTornLastBlockIsDropped(t *testing.T) {
 			return
 		}
 		flip(t, l, 1, offset)
-		open(t, l.files.fs) // seals the segment
+		flip(t, l, 1, l.files.offset) // the sync has not ended, so no empty block follows
+		open(t, l.files.fs)           // seals the segment
 		s, _, _ := open(t, l.files.fs).State(7)
 		require.EqualValues(t, 1, s.Last.Index, "byte %d of the block is wrong", torn)
 	}
 }
 
-func TestDamageBeforeTheLastBlockIsReported(t *testing.T) {
+func TestDamageInASyncedBlockIsReported(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 10, 100)
 	require.Len(t, l.files.sealed, 1)
 	ends := []int{l.files.sealed[0] + headerBytes, l.files.offset}
-	fill(t, l, 7, 1, 100)
 	for i, end := range ends {
 		for offset := range end {
 			segment := uint32(i + 1)

@@ -15,6 +15,7 @@ import (
 	"tinykv/doc/style"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/play"
+	"tinykv/kv/tools/shell"
 	scheduler "tinykv/scheduler/client"
 	"tinykv/scheduler/server"
 )
@@ -50,6 +51,7 @@ type Scheduler interface {
 type Config struct {
 	Cluster   Cluster
 	Scheduler Scheduler
+	Health    func(ctx context.Context) (scheduler.Health, error)
 	// Run runs a line of the shell and returns what it prints. Several calls may run at once.
 	Run func(ctx context.Context, line string) (output string, err error)
 }
@@ -102,6 +104,7 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 		}
 		cancel()
 		state := newState(api, cfg.Cluster.List(r.Context()), regions)
+		state.Problems = problemsOf(shell.HealthOf(r.Context(), cfg.Health))
 		state.markDrained(stores)
 		state.remember(last)
 		m := message{State: state}

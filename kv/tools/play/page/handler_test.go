@@ -39,6 +39,8 @@ func (*testCluster) Operators() []server.StartedOperator { return nil }
 
 func (*testCluster) Stores(context.Context) ([]scheduler.StoreInfo, error) { return nil, nil }
 
+func (*testCluster) Health(context.Context) (scheduler.Health, error) { return nil, nil }
+
 func (*testCluster) API(context.Context) (scheduler.API, error) { return scheduler.RawAPI, nil }
 
 func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]scheduler.RegionInfo, error) {
@@ -49,7 +51,7 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 
 // serve serves the page of a cluster. The command "fail" fails, others print their line.
 func (c *testCluster) serve(t *testing.T) *httptest.Server {
-	server := httptest.NewServer(listener.NewHTTPServer(New(Config{Cluster: c, Scheduler: c, Run: func(_ context.Context, line string) (string, error) {
+	server := httptest.NewServer(listener.NewHTTPServer(New(Config{Cluster: c, Scheduler: c, Health: c.Health, Run: func(_ context.Context, line string) (string, error) {
 		if line == "fail" {
 			return "", errors.New("it failed")
 		}

@@ -3,7 +3,7 @@
 
 const $ = (id) => document.getElementById(id);
 
-let state = { stores: [], regions: [] };
+let state = { stores: [], regions: [], problems: [] };
 const selected = { region: 0, store: 0 }; // ids: the cell to which buttons and keys apply
 
 // make returns an element with a class and text.
@@ -56,17 +56,23 @@ function size(bytes) {
   return `${(bytes / 1024 ** unit).toFixed(unit ? 1 : 0)} ${units[unit]}`;
 }
 
-// drawSummary says which stores are in trouble, and what that means for clients.
+// drawSummary says which stores are in trouble, and what that means for clients. The scheduler's view of health follows.
 function drawSummary() {
-  const { stores, regions } = state;
+  const { stores, regions, problems } = state;
   const faults = Object.entries(Object.groupBy(stores.filter(trouble), trouble))
     .map(([what, some]) => `${some.length > 1 ? "stores" : "store"} ${some.map((s) => s.id).join(", ")} ${what}`);
-  const idle = regions.filter((r) => !r.leader || !r.quorum).length;
+  const idle = regions.filter((r) => !r.leader).length;
   const service = idle ? `${idle} of ${count(regions.length, "region")} out of service`
-    : !faults.length ? `${count(regions.length, "region")}, all healthy`
-    : regions.length > 1 ? "every region still has a majority" : "the region still has a majority";
+    : !faults.length ? `${count(regions.length, "region")}, ${problems.length ? count(problems.length, "problem") : "all healthy"}`
+    : regions.length > 1 ? "every region still has a leader" : "the region still has a leader";
   setText($("summary"), faults.length ? `${faults.join(", ")}; ${service}` : `${count(stores.length, "store")}, ${service}`);
-  $("summary").classList.toggle("broken", idle + faults.length > 0);
+  $("summary").classList.toggle("broken", idle + faults.length + problems.length > 0);
+  $("problems").hidden = problems.length === 0;
+  $("problems").replaceChildren(...problems.map((p) => {
+    const line = make("li", p.critical ? "critical" : "");
+    line.append(make("b", "", `${p.subject}: ${p.what}`), make("span", "", p.remedy));
+    return line;
+  }));
 }
 
 // ---- The map ----
@@ -126,7 +132,7 @@ function updateRegion(row, r) {
   key.title = r.start;
   key.classList.toggle("bound", !r.start);
   setText(name, `region ${r.id}`);
-  row.classList.toggle("broken", !r.leader || !r.quorum);
+  row.classList.toggle("broken", !r.leader);
   row.classList.toggle("selected", r.id === selected.region);
   thread.style.setProperty("--from", `${Math.min(...places)}%`);
   thread.style.setProperty("--to", `${100 - Math.max(...places)}%`);
@@ -267,7 +273,7 @@ function drawCommands() {
   if (r) {
     setText($("region-title"), `Region ${r.id}`);
     setText($("region-about"), `${r.start || "start"} to ${r.end || "end"}, ${size(r.size)}` +
-      (!r.quorum ? ", no quorum" : !r.leader ? ", no leader" : ""));
+      (r.leader ? "" : ", no leader"));
   }
   for (const [group, commands] of Object.entries(groups)) {
     list($(`${group}-commands`), commands.map((c, id) => ({ ...c, id })), () => {

@@ -17,8 +17,23 @@ import (
 
 // State is the state of a cluster.
 type State struct {
-	Stores  []Store  `json:"stores"`  // by id
-	Regions []Region `json:"regions"` // in key order
+	Stores   []Store   `json:"stores"`   // by id
+	Regions  []Region  `json:"regions"`  // in key order
+	Problems []Problem `json:"problems"` // the scheduler's view of health
+}
+
+// Problem is a line of the view of health.
+type Problem struct {
+	scheduler.Problem
+	Subject string `json:"subject"`
+}
+
+func problemsOf(health scheduler.Health) []Problem {
+	problems := make([]Problem, len(health))
+	for i, p := range health {
+		problems[i] = Problem{p, p.Subject()}
+	}
+	return problems
 }
 
 // Store is a store, also while its process is dead.
@@ -39,7 +54,6 @@ type Region struct {
 	Leader  uint64 `json:"leader"`  // the store that leads; 0: none does
 	Peers   []Peer `json:"peers"`   // by store
 	Size    uint64 `json:"size"`    // bytes, an estimate of the leader
-	Quorum  bool   `json:"quorum"`  // a majority of the voters respond and reach each other
 
 	keys region.Range
 }
@@ -74,11 +88,9 @@ func raftOf(r admin.RegionStatus) Raft {
 // that a leader is lost.
 func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
 	s := State{Stores: []Store{}, Regions: []Region{}}
-	connected := map[uint64]bool{}
 	reports := map[[2]uint64]admin.RegionStatus{} // by store and region
 	for _, store := range stores {
 		s.Stores = append(s.Stores, Store{ID: store.ID, State: store.State, Cut: store.Cut})
-		connected[store.ID] = store.State == "alive" && !store.Cut
 		for _, r := range store.Status.Regions {
 			reports[[2]uint64{store.ID, r.ID}] = r
 		}
@@ -95,19 +107,11 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 		if key := middle(keys); key != nil {
 			r.Counter = keyText(append(key, ".counter"...))
 		}
-		voters, responding := 0, 0
 		for _, p := range info.Region.Peers {
 			learner := slices.Contains(report.Learners, p.StoreID)
 			r.Peers = append(r.Peers, Peer{Store: p.StoreID, Learner: learner, Raft: raftOf(reports[[2]uint64{p.StoreID, r.ID}])})
-			if !learner {
-				voters++
-			}
-			if !learner && connected[p.StoreID] {
-				responding++
-			}
 		}
 		slices.SortFunc(r.Peers, func(a, b Peer) int { return int(a.Store) - int(b.Store) })
-		r.Quorum = responding > voters/2
 		s.Regions = append(s.Regions, r)
 	}
 	return s

@@ -39,7 +39,6 @@ func TestStateShowsLeadersAsStoresReportThem(t *testing.T) {
 	assert.Equal(t, uint64(1), r.Leader)
 	assert.Equal(t, uint64(100), r.Size)
 	assert.Equal(t, []Peer{{Store: 1}, {Store: 2}, {Store: 3}}, r.Peers)
-	assert.True(t, r.Quorum)
 }
 
 func TestLeaderOfTheHighestTermCounts(t *testing.T) {
@@ -49,21 +48,11 @@ func TestLeaderOfTheHighestTermCounts(t *testing.T) {
 	assert.Equal(t, uint64(2), s.Regions[0].Leader)
 }
 
-func TestRegionHasNoQuorumIfMostVotersAreUnreachable(t *testing.T) {
-	killed, cut := play.Store{ID: 2, State: "killed"}, store(3)
-	cut.Cut = true
-	regions := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2, 3)}
-	assert.False(t, newState(scheduler.RawAPI, []play.Store{store(1, 7), killed, cut}, regions).Regions[0].Quorum)
-	cut.Cut = false
-	assert.True(t, newState(scheduler.RawAPI, []play.Store{store(1, 7), killed, cut}, regions).Regions[0].Quorum)
-}
-
 func TestLearnerHasNoVote(t *testing.T) {
 	leader := store(1, 7)
 	leader.Status.Regions[0].Learners = []uint64{2}
 	r := newState(scheduler.RawAPI, []play.Store{leader, {ID: 2, State: "killed"}}, []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}).Regions[0]
 	assert.Equal(t, []Peer{{Store: 1}, {Store: 2, Learner: true}}, r.Peers)
-	assert.True(t, r.Quorum)
 }
 
 func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {

@@ -1,0 +1,35 @@
+// Stalls: how long the store has waited for its disk. A disk that hangs returns no error, so only another goroutine can notice it.
+
+package raftstore
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// wait is work that needs the disk. At most one of each kind runs at a time.
+type wait int
+
+const (
+	turnEffects wait = iota
+	applyTask
+	logSync
+	dataSync
+	numWaits
+)
+
+// waitFor records that work begins. The caller stores 0 in the result at its end.
+func (s *RaftStore) waitFor(w wait) *atomic.Int64 {
+	s.waits[w].Store(int64(s.now()) + 1)
+	return &s.waits[w]
+}
+
+// DiskWait returns for how long the oldest write or sync has been running; 0 if none is.
+func (s *RaftStore) DiskWait() (longest time.Duration) {
+	for i := range s.waits {
+		if begun := time.Duration(s.waits[i].Load()); begun != 0 {
+			longest = max(longest, s.now()-begun)
+		}
+	}
+	return longest
+}

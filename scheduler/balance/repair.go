@@ -1,0 +1,116 @@
+// Repairs: replicas that must leave although their store is not lost, and operators that can't succeed.
+
+package balance
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+// failureMemory is how long a failure has consequences. A store on which a learner has failed gets no replicas for that time, so that
+// another store is chosen.
+const failureMemory = time.Minute
+
+// timeout is an operator whose first step has taken too long.
+type timeout struct {
+	step Step
+	at   int64
+}
+
+// isLowOnSpace reports whether a store should get no more replicas.
+func isLowOnSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
+
+// isOutOfSpace reports whether the replicas of a store should leave. Between this limit and the one of isLowOnSpace, no replica comes
+// or must go. So none goes back and forth.
+func isOutOfSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < s.Reserve() }
+
+// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. A store that this scheduler has not heard
+// yet gets its time.
+func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
+	info, _ := c.Store(storeID) // an unknown store has been silent since the start
+	return b.silence(&info, now) >= disconnectedAfter || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone
+}
+
+// downFor returns for how long a peer has not responded to its leader.
+func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
+	if r.DownSince == 0 || !slices.Contains(r.Down, p.ID) {
+		return 0
+	}
+	return time.Duration(now-r.DownSince) * time.Millisecond
+}
+
+// isHopeless reports whether a region's replica on a store, which may not exist yet, won't get the data or a vote soon.
+func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
+	info, _ := c.Store(storeID)
+	peer, _ := r.Region.PeerOn(storeID)
+	return b.isFailing(c, storeID, now) || isOutOfSpace(&info.Stats) || downFor(r, peer, now) >= disconnectedAfter
+}
+
+// hasEnded reports whether an operator is void, or can't succeed (B2). It records a timeout.
+func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
+	r, known := c.RegionByID(o.RegionID)
+	if !known {
+		return true
+	}
+	if now > o.deadline && !o.Steps[0].done(&r) {
+		b.timeouts[o.RegionID] = timeout{o.Steps[0], now}
+	}
+	return o.isVoid(&r, now) || o.hasLostTarget(c) || slices.ContainsFunc(o.Steps, func(s Step) bool {
+		return s.Kind == Promote && b.isHopeless(c, &r, s.Store, now) || s.Kind == TransferLeader && b.isFailing(c, s.Store, now)
+	})
+}
+
+func (b *Balancer) forgetFailures(now int64) {
+	before := now - failureMemory.Milliseconds()
+	maps.DeleteFunc(b.timeouts, func(_ uint64, t timeout) bool { return t.at <= before })
+	maps.DeleteFunc(b.avoided, func(_ uint64, at int64) bool { return at <= before })
+}
+
+// repair returns the operator for a region with a replica that must leave, or nil. That replica is treated as if its store were lost.
+func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, settled bool, now int64) *Operator {
+	for _, p := range r.Region.Peers {
+		s, reason := all.get(p.StoreID), b.whyLeave(c, all, r, p, now)
+		if reason == "" || s.lost || r.Term == 0 || !all.get(r.Leader.StoreID).responds {
+			continue
+		}
+		if slices.Contains(r.Learners, p.ID) {
+			b.avoided[s.id] = now
+			return all.operator(r, reason, s, nil)
+		}
+		s.lost = true
+		o := all.checkCandidates(r, settled)
+		s.lost = false
+		switch {
+		case o != nil && slices.Contains(o.Steps, Step{Remove, s.id}):
+			o.Reason = reason
+			return o
+		case s.accepts && !all.hasSpare(r) && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now):
+			return all.operator(r, reason, s, nil) // an exception to B4: the new replica can only be on the same store
+		}
+	}
+	return nil
+}
+
+// whyLeave returns why a replica must leave its store, or "".
+func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, p region.Peer, now int64) string {
+	switch t, late := b.timeouts[r.Region.ID]; {
+	case slices.Contains(r.Learners, p.ID):
+		if b.isHopeless(c, r, p.StoreID, now) || late && t.step == (Step{AddLearner, p.StoreID}) && all.hasSpare(r) {
+			return "remove a learner that doesn't catch up"
+		}
+	case downFor(r, p, now) >= b.opts.DownAfter:
+		return "replace a replica that doesn't respond"
+	case all.get(p.StoreID).outOfSpace:
+		return "leave a full store"
+	}
+	return ""
+}
+
+// hasSpare reports whether a store without a replica of the region accepts one.
+func (all *stores) hasSpare(r *cluster.RegionInfo) bool {
+	return slices.ContainsFunc(all.accepting, func(s *store) bool { _, has := r.Region.PeerOn(s.id); return !has })
+}

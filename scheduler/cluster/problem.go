@@ -1,0 +1,134 @@
+// Problems: what is not as it should be. Stores and schedulers find their own, and package balance finds the others.
+
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+)
+
+// Problem is one line of the view of health. It concerns a scheduler, a store, some regions, or the replicas of some regions on a store.
+type Problem struct {
+	Kind string `json:"kind"` // a fixed name, such as "low-space"; doc/health.md lists them
+	// Critical means that a process or a replica doesn't work, or that keys are not served. Other problems are warnings.
+	Critical bool `json:"critical"`
+
+	Scheduler string   `json:"scheduler,omitempty"` // its name
+	Store     uint64   `json:"store,omitempty"`
+	Regions   []uint64 `json:"regions,omitempty"`
+
+	What string `json:"what"` // is wrong
+	// Remedy is what the scheduler does about it, or what a person must do. It has no figures that change while the problem lasts.
+	Remedy string `json:"remedy"`
+}
+
+// namedRegions is how many regions a subject names.
+const namedRegions = 3
+
+// Subject returns what has the problem, such as "store 2" or "regions 4, 7, 9 and 20 more".
+func (p Problem) Subject() string {
+	var ids []string
+	for _, id := range p.Regions[:min(len(p.Regions), namedRegions)] {
+		ids = append(ids, fmt.Sprint(id))
+	}
+	switch n := len(p.Regions); {
+	case n > namedRegions:
+		return fmt.Sprintf("regions %s and %d more", strings.Join(ids, ", "), n-namedRegions)
+	case n > 1:
+		return "regions " + strings.Join(ids, ", ")
+	case n == 1:
+		return "region " + ids[0]
+	case p.Store != 0:
+		return fmt.Sprint("store ", p.Store)
+	case p.Scheduler != "":
+		return "scheduler " + p.Scheduler
+	}
+	return "cluster"
+}
+
+// Severity returns "critical" or "warning".
+func (p Problem) Severity() string {
+	if p.Critical {
+		return "critical"
+	}
+	return "warning"
+}
+
+// String returns the problem as one line.
+func (p Problem) String() string {
+	return fmt.Sprintf("%s: %s: %s; %s", p.Severity(), p.Subject(), p.What, p.Remedy)
+}
+
+// Continues reports whether p and an earlier problem are the same, although their figures or regions may differ.
+func (p Problem) Continues(earlier Problem) bool {
+	return p.Kind == earlier.Kind && p.Scheduler == earlier.Scheduler && p.Store == earlier.Store && p.Remedy == earlier.Remedy
+}
+
+// Health is a list of problems. It is empty if all is well.
+type Health []Problem
+
+// Critical reports whether any problem is critical.
+func (h Health) Critical() bool {
+	return slices.ContainsFunc(h, func(p Problem) bool { return p.Critical })
+}
+
+// Has reports whether a problem is of this kind.
+func (h Health) Has(kind string) bool {
+	return slices.ContainsFunc(h, func(p Problem) bool { return p.Kind == kind })
+}
+
+// Sorted returns a copy with the critical problems first. The order is otherwise the same.
+func (h Health) Sorted() Health {
+	return slices.SortedStableFunc(slices.Values(h), func(a, b Problem) int { return cmp.Compare(a.Severity(), b.Severity()) })
+}
+
+// String returns a line for each problem, or "ok".
+func (h Health) String() string {
+	lines := make([]string, len(h))
+	for i, p := range h {
+		lines[i] = p.String()
+	}
+	return cmp.Or(strings.Join(lines, "\n"), "ok")
+}
+
+// LogChanges logs the problems that have begun or ended since an earlier view.
+func (h Health) LogChanges(log *slog.Logger, earlier Health) {
+	for _, p := range earlier {
+		if !slices.ContainsFunc(h, p.Continues) {
+			log.Info("problem ended", "kind", p.Kind, "of", p.Subject())
+		}
+	}
+	for _, p := range h {
+		if !slices.ContainsFunc(earlier, p.Continues) {
+			log.Warn("problem", "kind", p.Kind, "of", p.Subject(), "what", p.What, "remedy", p.Remedy)
+		}
+	}
+}
+
+// StoreReport is the part of a store's heartbeat for which PD's protocol has no fields.
+type StoreReport struct {
+	Problems    Health // that the store finds in itself
+	ClockMillis int64  // its clock, in milliseconds since 1970; 0: unknown
+	// A region with more bytes or keys splits; 0: unknown.
+	MaxRegionBytes, MaxRegionKeys uint64
+}
+
+// StuckDisk is the kind of problem of a store whose disk hangs.
+const StuckDisk = "stuck-disk"
+
+// IsStuck reports whether the disk of the store hangs. It should lead no regions then.
+func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
+
+// HealthKey is the key of gRPC metadata, in JSON. The header of a store's heartbeat has a StoreReport, and the trailer of the
+// response has the Health of that store.
+const HealthKey = "tinykv-health-bin"
+
+// Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That is a tenth of the space that the
+// store can use, and at least 64 MiB unless the disk is tiny. Other programs' files don't count: a large disk that they have nearly
+// filled may still have room for all replicas.
+func (s *StoreStats) Reserve() uint64 {
+	return max((s.UsedSize+s.Available)/10, min(s.Capacity/10, 64<<20))
+}

@@ -1,0 +1,120 @@
+// The view of health, and the schedulers' checks of each other.
+
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
+)
+
+// pingLimit is how long a healthy scheduler may take to respond.
+const pingLimit = 3 * time.Second
+
+// schedulerDown is the kind of problem of a scheduler that doesn't respond.
+const schedulerDown = "scheduler-down"
+
+// view returns the view of health. It returns server.ErrNotLeader if another scheduler has it.
+func (a *api) view(r *http.Request) (cluster.Health, error) {
+	health, err := a.server.Health()
+	if err == nil || r.URL.Query().Has("local") {
+		return append(cluster.Health{}, health...), nil // a list, also in JSON
+	}
+	if _, known := a.otherLeader(r); known {
+		return nil, err
+	}
+	return slices.Insert(health, 0, cluster.Problem{Kind: "no-scheduler", Critical: true, What: "no scheduler leads",
+		Remedy: "start a majority of the schedulers, and look at their logs"}), nil
+}
+
+func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
+
+// healthz responds with the view as text. The status is 503 if a problem is critical.
+func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
+	health, err := a.view(r)
+	if err != nil {
+		a.serve(func(*http.Request) (any, error) { return nil, err })(w, r) // it redirects
+		return
+	}
+	if health.Critical() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	fmt.Fprintln(w, health)
+}
+
+type healthJSON struct {
+	Name       string   `json:"name"`
+	MemberID   uint64   `json:"member_id"`
+	ClientURLs []string `json:"client_urls"`
+	Health     bool     `json:"health"`
+}
+
+// health is PD's list of the schedulers. One is healthy unless it has a critical problem.
+func (a *api) health(r *http.Request) (any, error) {
+	res, err := a.getMembers(r)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]healthJSON, len(res.GetMembers()))
+	var asking sync.WaitGroup
+	for i, m := range res.GetMembers() {
+		asking.Go(func() {
+			found := askScheduler(r.Context(), a.others, m.GetName(), m.GetClientUrls())
+			all[i] = healthJSON{m.GetName(), m.GetMemberId(), m.GetClientUrls(), !found.Critical()}
+		})
+	}
+	asking.Wait()
+	return all, nil
+}
+
+// CheckOthers returns a check that asks all schedulers of a group for their own problems, except the one with the name self.
+func CheckOthers(m server.Member, self string, transport http.RoundTripper) server.Check {
+	client := &http.Client{Transport: transport, Timeout: pingLimit}
+	return func(ctx context.Context) cluster.Health {
+		members, _, _ := m.Members(ctx) // without members no scheduler leads, and the view says that
+		found := make([]cluster.Health, len(members))
+		var asking sync.WaitGroup
+		for i, member := range members {
+			if member.Name != self {
+				asking.Go(func() { found[i] = askScheduler(ctx, client, member.Name, member.ClientURLs) })
+			}
+		}
+		asking.Wait()
+		return slices.Concat(found...)
+	}
+}
+
+// askScheduler returns the problems of one scheduler.
+func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
+	health, err := getLocalProblems(ctx, client, urls)
+	if err != nil {
+		return cluster.Health{{Kind: schedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
+			Remedy: "start it, or replace it as doc/schedulers.md says"}}
+	}
+	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
+}
+
+func getLocalProblems(ctx context.Context, client *http.Client, urls []string) (health cluster.Health, err error) {
+	if len(urls) == 0 {
+		return nil, errors.New("it has never started")
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, urls[0]+prefix+"/problems?local", nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := client.Do(req)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	defer res.Body.Close()
+	err = json.NewDecoder(res.Body).Decode(&health)
+	return health, err
+}

@@ -1,0 +1,75 @@
+// Health: the problems that this scheduler finds in itself, and while it leads, those of the cluster.
+
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"tinykv/scheduler/cluster"
+)
+
+const (
+	// healthInterval is the time between two rounds of checks, and between two looks at the cluster for the log.
+	healthInterval = 2 * time.Second
+	// checkLimit bounds a Check.
+	checkLimit = 5 * time.Second
+)
+
+// Check returns problems that the state of the cluster doesn't show, such as a certificate that expires. It should set their field
+// Scheduler.
+type Check func(ctx context.Context) cluster.Health
+
+// watchHealth runs the checks, and logs what begins and ends, until the server closes.
+func (s *Server) watchHealth() {
+	for logged := (cluster.Health{}); sleep(s.ctx, healthInterval); {
+		var found cluster.Health
+		for _, check := range s.opts.Checks {
+			ctx, cancel := context.WithTimeout(s.ctx, checkLimit)
+			found = append(found, check(ctx)...)
+			cancel()
+		}
+		if s.ctx.Err() != nil {
+			return
+		}
+		s.checked.Store(&found)
+		health, _ := s.Health()
+		s.health.Store(&health)
+		health.LogChanges(s.log, logged)
+		logged = health
+	}
+}
+
+// Health returns the view of health, with the critical problems first. If this server doesn't lead, it has only the results of
+// Options.Checks, and the error is ErrNotLeader.
+func (s *Server) Health() (cluster.Health, error) {
+	health := slices.Clone(*s.checked.Load())
+	err := s.Inspect(func(state State) error {
+		health = append(health, state.Balancer.Health(state.Cluster, state.Now)...)
+		return nil
+	})
+	return health.Sorted(), err
+}
+
+// storeReport returns the report that came with the heartbeat of a store. A store of TiKV sends none.
+func storeReport(ctx context.Context) (report cluster.StoreReport) {
+	for _, value := range metadata.ValueFromIncomingContext(ctx, cluster.HealthKey) {
+		_ = json.Unmarshal([]byte(value), &report) // the rest of the heartbeat is still good
+	}
+	return report
+}
+
+// sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out what this heartbeat may have ended:
+// the store's silence, and the problems of its previous report.
+func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo) {
+	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
+		return p.Store != previous.Store.ID || p.Kind == "disconnected" || p.Kind == "down" || previous.Stats.Problems.Has(p.Kind)
+	})
+	data, _ := json.Marshal(health)
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data))) // an error means that this is no gRPC call
+}
