@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -27,6 +27,13 @@ play: ## run three stores, with a shell and a web page to break them | STORES=1 
 	@echo "building the server; the first time this takes a few minutes, and names what it compiles"
 	@$(GO) build -v -o bin/kv ./kv
 	@./bin/kv play --prefer-addr 127.0.0.1:2379 $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
+
+sql: $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prompt | TIDB=path FLAGS='--servers 2'
+	@$(GO) build -v -o bin/kv ./kv
+	@./bin/kv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
+
+bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod
+	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
 
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b
 	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM")
@@ -94,6 +101,10 @@ race: ## the tests with goroutines, under the race detector
 interop: ## an unmodified TiKV client and go-ycsb against our server
 	cd kv/tests/interop && $(GO) test -count=1 -timeout 40m ./...
 
+tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName TIDB=path
+	$(GO) vet -C kv/tests/tidb .
+	$(GO) test -C kv/tests/tidb -count=1 -timeout 90m -v $(if $(SHORT),-short) -run '$(RUN)' .
+
 # A target is found by its signature. go test fuzzes only one at a time.
 fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 	@targets=$$(git grep -oE '^func Fuzz[[:alnum:]_]*\(' -- '$(or $(PKG),.)/*_test.go') || { echo "no fuzz targets in $(PKG)" >&2; exit 1; }; \
@@ -103,12 +114,13 @@ fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 	done
 
 # Without a C compiler for macOS, vet skips the files that need cgo. So we look up the system calls that they use.
-# TiKV's client can't be built for macOS without cgo at all, so the interop tests that import it are left out.
+# TiKV's client can't be built for macOS without cgo at all, so the interop tests that import it are left out. So is TiDB's module, which is a
+# large download.
 macos: ## vet the modules for macOS, tests included
 	@for name in $$(git grep -l '^//go:build cgo' -- '*.go' | xargs grep -ohE '(unix|syscall)\.[A-Z][[:alnum:]_]*' | sed 's|^unix|golang.org/x/sys/unix|' | sort -u); do \
 		GOOS=darwin GOARCH=arm64 $(GO) doc -c "$$name" >/dev/null 2>&1 || { echo "macOS has no $$name" >&2; exit 1; }; \
 	done
-	@for mod in $$(git ls-files go.mod '*/go.mod'); do \
+	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
 		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./process; \
 		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" $$packages || exit 1; \
 	done
@@ -171,6 +183,9 @@ bench: ## throughput, latency and CPU of each layer, beside etcd's
 
 redis-bench: ## redis-benchmark on three stores, beside redis-server
 	cd examples/redis && $(GO) test -timeout 40m -run '^TestBenchmarkTable$$' -table
+
+sql-bench: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, beside TiDB on its own storage | TIDB=path
+	$(GO) test -C kv/tests/tidb -timeout 40m -run '^$$' -bench . -benchtime 1x .
 
 ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32
 	cd kv/tests/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""

@@ -108,8 +108,9 @@ var directions = map[string][]string{
 	"kv/tools/shell":         {"kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/balance", "scheduler/client"},
 	"kv/node":                {"kv/...", "raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/balance", "scheduler/client", "scheduler/node"},
 	"kv/tools/play":          {"kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
+	"kv/tools/tidb":          {"kv/sys/launcher"},
 	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                     {"kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv":                     {"kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},

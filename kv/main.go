@@ -4,6 +4,7 @@
 //	go run ./kv serve --data-dir /tmp/store --scheduler HOST:PORT     a store of a cluster
 //	go run ./kv shell                                                 talk to it
 //	go run ./kv play                                                  a cluster of three and a shell, on a temporary directory
+//	go run ./kv sql --tidb-server PATH                                the same with TiDB, and a SQL prompt
 //	go run ./kv certs tls 127.0.0.1                                   certificates for a cluster with TLS
 //	go run ./kv blacklist                                             the SQL that prepares a TiDB for these stores
 //
@@ -38,7 +39,7 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newBlacklistCommand(), newPlayCommand())
+	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newBlacklistCommand(), newPlayCommand(), newSQLCommand())
 	return root
 }
 

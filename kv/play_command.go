@@ -64,6 +64,13 @@ type playFlags struct {
 	addr    string
 }
 
+// playground is a cluster that runs on a temporary directory.
+type playground struct {
+	dir     string
+	cluster *play.Cluster
+	client  *client.Client
+}
+
 func newPlayCommand() *cobra.Command {
 	var f playFlags
 	cmd := &cobra.Command{
@@ -96,8 +103,26 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 	return cmd
 }
 
-// runPlay runs a cluster and a shell, and removes the data of the cluster.
-func runPlay(ctx context.Context, f playFlags, t terminal) (err error) {
+// runPlay runs a cluster and a shell.
+func runPlay(ctx context.Context, f playFlags, t terminal) error {
+	return withPlayground(ctx, f, t, nil, func(ctx context.Context, p playground) error {
+		if t.interactive() {
+			url, err := servePage(ctx, p.cluster, p.client)
+			if err != nil {
+				return err
+			}
+			if f.stores == 1 {
+				fmt.Fprintf(t.out, standaloneGreeting, p.cluster.SchedulerAddr(), os.Args[0], url)
+			} else {
+				fmt.Fprintf(t.out, clusterGreeting, f.stores, p.cluster.SchedulerAddr(), os.Args[0], url)
+			}
+		}
+		return t.run(ctx, newShell(p.client, nil, t, f.asJSON, defaultCommandTimeout, processes{p.cluster}), nil)
+	})
+}
+
+// withPlayground runs a cluster while use runs, and removes its data. The stores get serveFlags after all others.
+func withPlayground(ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error) (err error) {
 	if f.stores < 1 || f.stores > maxPlayStores {
 		return fmt.Errorf("--stores %d: use 1 to %d", f.stores, maxPlayStores)
 	}
@@ -114,6 +139,7 @@ func runPlay(ctx context.Context, f playFlags, t terminal) (err error) {
 	if !cfg.Standalone {
 		cfg.Flags = append(cfg.Flags, "--log-entries", playLogEntries, "--with="+f.with, "--without="+f.without)
 	}
+	cfg.Flags = append(cfg.Flags, serveFlags...)
 	starting, cancelStart := context.WithTimeout(ctx, playStartLimit)
 	defer cancelStart()
 	cluster, err := play.Launch(starting, cfg)
@@ -142,18 +168,7 @@ func runPlay(ctx context.Context, f playFlags, t terminal) (err error) {
 	}
 	defer c.Close()
 
-	if t.interactive() {
-		url, err := servePage(ctx, cluster, c)
-		if err != nil {
-			return err
-		}
-		if f.stores == 1 {
-			fmt.Fprintf(t.out, standaloneGreeting, cluster.SchedulerAddr(), os.Args[0], url)
-		} else {
-			fmt.Fprintf(t.out, clusterGreeting, f.stores, cluster.SchedulerAddr(), os.Args[0], url)
-		}
-	}
-	err = t.run(ctx, newShell(c, nil, t, f.asJSON, defaultCommandTimeout, processes{cluster}), nil)
+	err = use(ctx, playground{dir, cluster, c})
 	if cause := context.Cause(ctx); ctx.Err() != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}

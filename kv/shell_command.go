@@ -86,6 +86,7 @@ func checkScheduler(ctx context.Context, c *client.Client, limit time.Duration) 
 type terminal struct {
 	in       *os.File
 	out, err io.Writer
+	language shell.Language // may be nil
 }
 
 func newShell(
@@ -95,7 +96,7 @@ func newShell(
 		KV: func(cf string) shell.KV { return c.Raw().CF(cf) }, Transactions: c,
 		Cluster: c.Scheduler(), Regions: admin.Regions{Scheduler: c.Scheduler(), TLS: tls}, Processes: processes,
 		FailPoints: admin.FailPoints{Scheduler: c.Scheduler(), TLS: tls},
-		Out:        t.out, Err: t.err, JSON: asJSON, Timeout: timeout,
+		Out:        t.out, Err: t.err, JSON: asJSON, Timeout: timeout, Language: t.language,
 	})
 }
 

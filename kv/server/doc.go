@@ -8,6 +8,7 @@
 //	                                                     └► execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─────► Write
 //
 // A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go, then execute.go.
+// import.go and backup.go have two more services, for TiDB's tools. Their calls write or read many batches, and translate their own errors.
 //
 // # Invariants
 //

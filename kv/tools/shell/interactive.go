@@ -55,7 +55,7 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, readline.ErrInterrupt) && typed > 0:
+		case errors.Is(err, readline.ErrInterrupt) && (s.opts.Language != nil && s.opts.Language.Discard() || typed > 0):
 			continue // discard the line
 		case errors.Is(err, readline.ErrInterrupt), errors.Is(err, io.EOF):
 			return nil
@@ -71,6 +71,9 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 
 // prompt returns the prompt: as in psql, a star says that a transaction has begun.
 func (s *Shell) prompt(text string) string {
+	if s.opts.Language != nil {
+		return s.opts.Language.Prompt()
+	}
 	if s.txn == nil {
 		return text
 	}

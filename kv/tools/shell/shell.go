@@ -58,6 +58,16 @@ type Regions interface {
 	Check(ctx context.Context, region uint64) (admin.Checksum, error)
 }
 
+// Language is another language, such as SQL, that gets each line before the shell does.
+type Language interface {
+	// RunLine runs a line, or returns the command that the shell is to run.
+	RunLine(ctx context.Context, line string) (command string, err error)
+	// Prompt returns the text before the cursor.
+	Prompt() string
+	// Discard forgets the earlier lines of an unfinished statement, and reports whether there were any.
+	Discard() bool
+}
+
 // Options of a Shell.
 type Options struct {
 	KV           func(cf string) KV // the raw API on a column family
@@ -67,6 +77,7 @@ type Options struct {
 	FailPoints   FailPoints
 	// Processes adds commands that inject faults; may be nil.
 	Processes Processes
+	Language  Language // may be nil
 
 	Out     io.Writer     // results
 	Err     io.Writer     // errors
@@ -118,7 +129,12 @@ func (s *Shell) Run(ctx context.Context, words []Word) error {
 }
 
 // RunLine parses a line and runs it.
-func (s *Shell) RunLine(ctx context.Context, line string) error {
+func (s *Shell) RunLine(ctx context.Context, line string) (err error) {
+	if s.opts.Language != nil {
+		if line, err = s.opts.Language.RunLine(ctx, line); err != nil {
+			return err
+		}
+	}
 	words, err := ParseWords(line)
 	if err != nil {
 		return err

@@ -20,6 +20,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
+// tidbBuild is all that a workspace has of nested modules: what "make sql" needs to build TiDB.
+var tidbBuild = []string{"kv/tests/tidb/build.sh", "kv/tests/tidb/go.mod", "kv/tests/tidb/go.sum"}
+
 // tracked returns the files of the tree at root that git tracks, as they are on disk; or all source files if the tree is
 // not a repository or git is not installed.
 func tracked(root string) (overlay.Files, error) {
@@ -29,14 +32,18 @@ func tracked(root string) (overlay.Files, error) {
 	output, err := list.Output()
 	names := strings.FieldsFunc(string(output), func(r rune) bool { return r == 0 })
 	if err != nil || !slices.Contains(names, "go.mod") {
-		return overlay.Read(root)
+		files, err := overlay.Read(root)
+		if err != nil {
+			return nil, err
+		}
+		names = files.Paths()
 	}
 	for _, name := range slices.Clone(names) {
 		if module := path.Dir(name); path.Base(name) == "go.mod" && module != "." {
 			names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, module+"/") })
 		}
 	}
-	return overlay.ReadFiles(root, names)
+	return overlay.ReadFiles(root, append(names, tidbBuild...))
 }
 
 // pack makes an archive. Files are sorted and have no times or owners, so that equal files give equal archives.

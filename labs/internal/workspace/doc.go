@@ -26,5 +26,5 @@
 //	changes, err := tree.Overlay("2ab")   // what is compiled in place of the learner's files when 2ab is tested
 //
 // The reference is what git tracks. Without git, it is all source files. Nested modules (benchmarks, the interop tests)
-// are left out.
+// are left out, except for the files that build TiDB. Only "make sql" downloads that.
 package workspace

@@ -12,7 +12,7 @@ export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play unit debug test status read book watch study soak replay hint outline solution catchup update labs FORCE
+.PHONY: help play sql unit debug test status read book watch study soak replay hint outline solution catchup update labs FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
@@ -32,6 +32,13 @@ status: labs ## points of all stages, and what is not implemented
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
 	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
 	@./bin/kv play --without segmented-log $(if $(STORES),--stores $(STORES)) $(if $(ENGINE),--engine $(ENGINE)) $(if $(WITH),--with $(WITH))
+
+sql: labs $(if $(TIDB),,bin/tidb-server) ## run TiDB on your code, with a SQL prompt | TIDB=path
+	@overlay=$$($(LABS) overlay) && $(GO) build -overlay="$$overlay" -o bin/kv ./kv
+	@./bin/kv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --without segmented-log $(FLAGS)
+
+bin/tidb-server: kv/tests/tidb/go.mod
+	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
 
 book: labs ## read the guide and the handouts in a browser
 	@$(LABS) book

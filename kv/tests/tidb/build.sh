@@ -1,0 +1,31 @@
+#!/bin/sh
+# Builds one of TiDB's programs, unmodified, at the version in go.mod:  sh build.sh tidb-server OUTPUT-DIRECTORY
+set -eu
+case ${1-} in
+tidb-server) package=cmd/tidb-server ;;
+tidb-lightning) package=lightning/cmd/tidb-lightning ;;
+br) package=br/cmd/br ;;
+*) echo "say which program: tidb-server, tidb-lightning or br" >&2; exit 1 ;;
+esac
+package=github.com/pingcap/tidb/$package
+mkdir -p "$2"
+output=$(cd "$2" && pwd)/$1
+cd "$(dirname "$0")"
+# Other flags would compile everything again. Leaving out debugging information saves time and space.
+export GOFLAGS=-trimpath GOWORK=off GOGC=400
+
+echo "building $1. The first time this downloads TiDB, and compiles it for about 9 minutes on two cores; TIDB=path uses your own" >&2
+if ! packages=$(${GO:-go} list -deps "$package" 2>"$output.log"); then
+	echo "cannot download TiDB ($(grep -v '^go: downloading' "$output.log" | head -n 1 | cut -c 1-300)): connect to a network, or set TIDB=path" >&2
+	exit 1
+fi
+rm -f "$output"
+# go build names each package that it compiles. Other lines are errors.
+${GO:-go} build -v -gcflags=all=-dwarf=false -ldflags='-s -w' -o "$output" "$package" 2>&1 | while read -r line; do
+	case $line in
+	*" "*) echo "$line" ;;
+	*) [ $((${n:=1} % 50)) != 0 ] || echo "  $n of at most $(echo "$packages" | grep -c .) packages"; n=$((n + 1)) ;;
+	esac
+done >&2
+rm -f "$output.log"
+[ -x "$output" ]

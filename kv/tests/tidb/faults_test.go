@@ -1,0 +1,135 @@
+// Schema changes under load, splits, moves and crashes.
+
+package tidb
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const initialBalance = 100
+
+// bank moves money between accounts, and keeps a ledger.
+type bank struct {
+	accounts                int
+	confirmed, undetermined atomic.Int64 // transfers, by the result of their commit
+}
+
+// insertRows inserts n rows, a thousand at a time.
+func insertRows(t testing.TB, db *sql.DB, table string, n int, row func(i int) string) {
+	for first := 0; first < n; first += 1000 {
+		var rows []string
+		for i := first; i < min(n, first+1000); i++ {
+			rows = append(rows, "("+row(i)+")")
+		}
+		execute(t, db, "INSERT INTO "+table+" VALUES "+strings.Join(rows, ","))
+	}
+}
+
+// transfer also gives an account a new card, so that unique indexes change too.
+func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	from, to, amount := rng.IntN(b.accounts), rng.IntN(b.accounts), 1+rng.IntN(9)
+	for _, s := range []string{
+		"BEGIN " + []string{"OPTIMISTIC", "PESSIMISTIC"}[rng.IntN(2)],
+		fmt.Sprintf("UPDATE accounts SET balance = balance - %d, card = card + %d WHERE id = %d", amount, b.accounts, from),
+		fmt.Sprintf("UPDATE accounts SET balance = balance + %d WHERE id = %d", amount, to),
+		fmt.Sprintf("INSERT INTO ledger VALUES (%d, %d), (%d, %d)", from, -amount, to, amount),
+	} {
+		if _, err := conn.ExecContext(ctx, s); err != nil {
+			_, _ = conn.ExecContext(ctx, "ROLLBACK")
+			return
+		}
+	}
+	if _, err := conn.ExecContext(ctx, "COMMIT"); err == nil {
+		b.confirmed.Add(1)
+	} else {
+		b.undetermined.Add(1)
+	}
+}
+
+func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
+	c := startCluster(t, "--servers 2 --stores 4 -- --region-max-size 256KiB")
+	servers := []*sql.DB{open(t, c.servers[0], "test"), open(t, c.servers[1], "test")}
+	db, b := servers[0], &bank{accounts: size(5000, 30000)}
+	execute(t, db,
+		"CREATE TABLE accounts (id INT PRIMARY KEY, balance INT, card BIGINT, phone INT, note VARCHAR(200))",
+		"CREATE TABLE ledger (account INT, amount INT)")
+	insertRows(t, db, "accounts", b.accounts, func(i int) string { // the first and the last account have the same phone
+		return fmt.Sprintf("%d, %d, %[1]d, %[3]d, REPEAT(MD5(%[1]d), 5)", i, initialBalance, i%(b.accounts-1))
+	})
+
+	var workers sync.WaitGroup
+	var stopped atomic.Bool
+	stop := func() { stopped.Store(true); workers.Wait() }
+	defer func() { stopped.Store(true) }()
+	for i := range 4 {
+		rng := rand.New(rand.NewPCG(uint64(i), 0))
+		workers.Go(func() {
+			for !stopped.Load() {
+				b.transfer(t.Context(), servers[i%2], rng)
+			}
+		})
+	}
+
+	var stores struct {
+		Stores []struct{ Store struct{ ID int } }
+	}
+	c.ask(t, "/stores", &stores)
+	for i, change := range []struct{ index, err string }{
+		{index: "INDEX by_balance (balance)"},
+		{index: "UNIQUE INDEX by_card (card)"},
+		{index: "UNIQUE INDEX by_phone (phone)", err: "Duplicate entry '0'"},
+		{index: "INDEX by_note (note, balance)"},
+	} {
+		before, store := b.confirmed.Load(), stores.Stores[i].Store.ID
+		// The new regions are scattered, so replicas move while the index is built.
+		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BETWEEN (0) AND (%d) REGIONS %d", b.accounts, 3+2*i))
+		done := make(chan error, 1)
+		go func() {
+			_, err := servers[i%2].ExecContext(t.Context(), "ALTER TABLE accounts ADD "+change.index)
+			done <- err
+		}()
+		await(t, "the index is being filled", func() bool {
+			require.Empty(t, done, "ADD %s has ended before the crash", change.index)
+			return queryOne[bool](t, db, "SELECT COUNT(*) > 0 FROM mysql.tidb_background_subtask")
+		})
+		c.command(t, "kill %d", store)
+		killed := b.confirmed.Load()
+		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > killed+20 })
+		c.command(t, "restart %d", store) // an import sends its pairs to all replicas, so it waits for this
+		await(t, "ADD "+change.index+" ends", func() bool { return len(done) > 0 })
+		if err := <-done; change.err == "" {
+			require.NoError(t, err, change.index)
+		} else {
+			require.ErrorContains(t, err, change.err)
+		}
+		assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, servers[1], "SELECT SUM(balance) FROM accounts USE INDEX (by_balance)"))
+		t.Logf("ADD %s with a crash of store %d: %d transfers", change.index, store, b.confirmed.Load()-before)
+	}
+	stop()
+
+	execute(t, db, "ADMIN CHECK TABLE accounts")
+	assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, db, "SELECT SUM(balance) FROM accounts USE INDEX ()"))
+	assert.Zero(t, queryOne[int](t, db, `SELECT COUNT(*) FROM accounts LEFT JOIN (SELECT account, SUM(amount) moved FROM ledger GROUP BY account) l
+		ON account = id WHERE balance != ? + IFNULL(moved, 0)`, initialBalance), "accounts that differ from the ledger")
+	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger")
+	assert.GreaterOrEqual(t, transfers, b.confirmed.Load())
+	assert.LessOrEqual(t, transfers, b.confirmed.Load()+b.undetermined.Load())
+	var operators any
+	c.ask(t, "/operators/records", &operators)
+	assert.Contains(t, fmt.Sprint(operators), "learner", "no replica has moved")
+}

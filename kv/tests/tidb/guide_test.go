@@ -1,0 +1,47 @@
+// The sessions that the guide shows, typed at the prompt of "make sql".
+
+package tidb
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
+	promptText   = regexp.MustCompile(`(?m)^mysql( \d)?> `)
+	continuation = regexp.MustCompile(`\n    -> `)
+)
+
+// followPage types what the console blocks of a page show after "mysql> ", and compares the output. There, "..." stands for any text.
+// A query with the comment "-- wait" is repeated until it shows that output.
+func followPage(t *testing.T, c *cluster, page string) {
+	text, err := os.ReadFile(filepath.Join(root, "doc", page))
+	require.NoError(t, err)
+	defer c.enter(t, `\session 1`)
+	typed := 0
+	for _, block := range consoleBlock.FindAllStringSubmatch(string(text), -1) {
+		for _, step := range promptText.Split(continuation.ReplaceAllString(block[1], " "), -1)[1:] {
+			input, shown, _ := strings.Cut(step, "\n")
+			want := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(shown), `\.\.\.`, ".*") + "$")
+			got := c.enter(t, input)
+			if strings.Contains(input, "-- wait") {
+				for start := time.Now(); !want.MatchString(got) && time.Since(start) < waitLimit/5; got = c.enter(t, input) {
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s", page, input, shown, got)
+			typed++
+		}
+	}
+	assert.NotZero(t, typed)
+}
+
+func TestGuideRunsSQL(t *testing.T) { followPage(t, shared(t), "sql.md") }

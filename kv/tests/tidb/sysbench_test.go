@@ -1,0 +1,47 @@
+package tidb
+
+import (
+	"flag"
+	"fmt"
+	"net"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var sysbenchSeconds = flag.Int("sysbench-seconds", 15, "how long each workload of sysbench runs")
+
+// BenchmarkSysbench prints the table of doc/sql.md. Only one TiDB runs at a time, because an idle one takes processor time too.
+func BenchmarkSysbench(b *testing.B) {
+	_, err := exec.LookPath("sysbench")
+	require.NoError(b, err, "install sysbench")
+	workloads := []string{"oltp_point_select", "oltp_read_write"}
+	rates := map[string][]float64{} // transactions per second, for each workload
+	measure := func(b *testing.B, storage, addr string) {
+		host, port, _ := net.SplitHostPort(addr)
+		sysbench := func(args ...string) []byte {
+			output, err := exec.Command("sysbench", append([]string{"--mysql-host=" + host, "--mysql-port=" + port, "--mysql-user=root", "--mysql-db=test",
+				"--table-size=20000", "--rand-type=uniform", "--threads=16", fmt.Sprint("--time=", *sysbenchSeconds)}, args...)...).CombinedOutput()
+			require.NoError(b, err, "%s", output)
+			return output
+		}
+		sysbench("oltp_read_write", "prepare")
+		execute(b, open(b, addr, "test"), "ANALYZE TABLE sbtest1")
+		for _, workload := range workloads {
+			rate, err := strconv.ParseFloat(string(regexp.MustCompile(`transactions: .*\((\S+) per sec`).FindSubmatch(sysbench(workload, "run"))[1]), 64)
+			require.NoError(b, err)
+			rates[storage] = append(rates[storage], rate)
+		}
+	}
+	if b.Run("stores", func(b *testing.B) { measure(b, "stores", startCluster(b, "").servers[0]) }) &&
+		b.Run("unistore", func(b *testing.B) { measure(b, "unistore", startUnistore(b)) }) {
+		fmt.Println("\n| transactions per second | three stores | unistore | ratio |\n|---|--:|--:|--:|")
+		for i, workload := range workloads {
+			ours, theirs := rates["stores"][i], rates["unistore"][i]
+			fmt.Printf("| `%s` | %.0f | %.0f | %.2f |\n", workload, ours, theirs, ours/theirs)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+// Prompt: lines become statements, and each runs in one of several sessions.
+
+package tidb
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Help explains what a Prompt understands.
+const Help = `A statement ends with ; or, for one line per column, with \G. Ctrl-C stops it. Other commands begin with a backslash:
+  \session 2        continue in another connection, to watch transactions conflict
+  \start STATEMENT  run a statement in the background; \wait shows its result
+  \echo TEXT        print a line
+  \kill 2           also \restart 2, \status, \regions and all other commands of the cluster: \help lists them
+quit or ctrl-D leaves.
+`
+
+// Prompt runs what a person types. It implements shell.Language. Only one goroutine may use it.
+type Prompt struct {
+	out      io.Writer
+	servers  []*sql.DB
+	sessions map[int]*session // by number, from 1
+	current  int
+	typed    string // the beginning of a statement
+}
+
+// NewPrompt returns a prompt that writes results to out. Its sessions take turns on the servers.
+func NewPrompt(out io.Writer, servers ...*sql.DB) *Prompt {
+	return &Prompt{out: out, servers: servers, sessions: map[int]*session{}, current: 1}
+}
+
+// Prompt returns the text before the cursor.
+func (p *Prompt) Prompt() string {
+	switch {
+	case p.typed != "":
+		return "    -> "
+	case len(p.sessions) > 1 || p.current != 1:
+		return fmt.Sprintf("mysql %d> ", p.current)
+	}
+	return "mysql> "
+}
+
+// Discard forgets an unfinished statement, and reports whether there was one.
+func (p *Prompt) Discard() (found bool) {
+	found, p.typed = p.typed != "", ""
+	return found
+}
+
+// RunLine runs the statements that end on a line, or its command. It returns a command that is for the shell of the cluster.
+func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err error) {
+	if word := strings.TrimSpace(line); p.typed == "" {
+		switch strings.ToLower(strings.TrimSuffix(word, ";")) {
+		case "quit", "exit", `\q`:
+			return "quit", nil
+		case "help", `\?`:
+			_, err := io.WriteString(p.out, Help)
+			return "", err
+		}
+		if command, ok := strings.CutPrefix(word, `\`); ok {
+			return p.runCommand(ctx, command)
+		}
+	}
+	var statements []statement
+	statements, p.typed = split(p.typed + line + "\n")
+	for _, s := range statements {
+		if ctx.Err() == nil {
+			err = errors.Join(err, p.start(ctx, s), p.session().wait(ctx, p.out))
+		}
+	}
+	return "", err
+}
+
+func (p *Prompt) runCommand(ctx context.Context, command string) (string, error) {
+	switch name, rest, _ := strings.Cut(command, " "); name {
+	case "session":
+		n, err := strconv.Atoi(strings.Trim(rest, " ;"))
+		if err != nil || n < 1 {
+			return "", errors.New(`name a session by a number from 1: \session 2`)
+		}
+		p.current = n
+		return "", nil
+	case "start":
+		statements, unfinished := split(rest + "\n;")
+		if len(statements) != 1 || unfinished != "" {
+			return "", errors.New(`give one statement, on this line: \start DO SLEEP(5)`)
+		}
+		return "", p.start(ctx, statements[0])
+	case "wait":
+		return "", p.session().wait(ctx, p.out)
+	case "echo":
+		_, err := fmt.Fprintln(p.out, rest)
+		return "", err
+	}
+	return strings.TrimSuffix(command, ";"), nil
+}
+
+// Finish runs a last statement that lacks its semicolon, and waits for all statements in the background.
+func (p *Prompt) Finish(ctx context.Context) (err error) {
+	if last := p.typed; p.Discard() {
+		err = p.start(ctx, statement{text: last})
+	}
+	for _, n := range slices.Sorted(maps.Keys(p.sessions)) {
+		err = errors.Join(err, p.sessions[n].wait(ctx, p.out))
+	}
+	return err
+}
+
+func (p *Prompt) session() *session {
+	p.sessions[p.current] = cmp.Or(p.sessions[p.current], &session{db: p.servers[(p.current-1)%len(p.servers)]})
+	return p.sessions[p.current]
+}
+
+// start starts a statement in the current session, after the one that runs there. The error is that of the earlier one.
+func (p *Prompt) start(ctx context.Context, s statement) error {
+	err := p.session().wait(ctx, p.out)
+	if ctx.Err() == nil {
+		p.session().start(s)
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+// A session: one connection, which runs one statement at a time.
+
+package tidb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+)
+
+// stopLimit is how long a statement may take to stop before its connection is closed.
+const stopLimit = 5 * time.Second
+
+// changesRows matches the statements whose result is a count. Package sql returns either rows or that count.
+var changesRows = regexp.MustCompile(`(?i)^(insert|replace|update|delete)\b`)
+
+type session struct {
+	db   *sql.DB
+	conn *sql.Conn     // nil before the first statement, and after the connection has broken
+	id   atomic.Uint64 // of the connection
+
+	running chan outcome // nil if no statement was started
+	abandon context.CancelFunc
+}
+
+type outcome struct {
+	text string
+	err  error
+}
+
+// start starts a statement. The caller must call wait before the next one.
+func (s *session) start(st statement) {
+	ctx, cancel := context.WithCancel(context.Background())
+	running := make(chan outcome, 1)
+	s.running, s.abandon = running, cancel
+	go func() {
+		text, err := s.run(ctx, st)
+		if err != nil && !errors.As(err, new(*mysql.MySQLError)) && s.conn != nil {
+			_ = s.conn.Close()
+			s.conn, err = nil, fmt.Errorf("%w: this session and its transaction have ended, the next statement begins a new one", err)
+		}
+		running <- outcome{text, err}
+	}()
+}
+
+// wait prints the result of the started statement, if there is one. If ctx ends first, it asks TiDB to stop the statement.
+func (s *session) wait(ctx context.Context, out io.Writer) error {
+	if s.running == nil {
+		return nil
+	}
+	abandon := s.abandon
+	defer abandon()
+	defer context.AfterFunc(ctx, func() {
+		limit, cancel := context.WithTimeout(context.Background(), stopLimit)
+		defer cancel()
+		time.AfterFunc(stopLimit, abandon)
+		_, _ = s.db.ExecContext(limit, fmt.Sprint("KILL QUERY ", s.id.Load())) // if it fails, abandon stops the statement
+	})()
+	o := <-s.running
+	if s.running = nil; o.err == nil {
+		_, o.err = io.WriteString(out, o.text)
+	}
+	return o.err
+}
+
+func (s *session) run(ctx context.Context, st statement) (_ string, err error) {
+	if s.conn == nil {
+		if s.conn, err = s.db.Conn(ctx); err != nil {
+			return "", err
+		}
+		var id uint64
+		if err := s.conn.QueryRowContext(ctx, "SELECT CONNECTION_ID()").Scan(&id); err != nil {
+			return "", err
+		}
+		s.id.Store(id)
+	}
+	if changesRows.MatchString(st.text) {
+		result, err := s.conn.ExecContext(ctx, st.text)
+		if err != nil {
+			return "", err
+		}
+		n, err := result.RowsAffected()
+		return fmt.Sprintf("OK, %s\n", countRows(int(n))), err
+	}
+	rows, err := s.conn.QueryContext(ctx, st.text)
+	if err != nil {
+		return "", err
+	}
+	defer rows.Close()
+	t, err := readTable(rows)
+	if st.vertical {
+		return t.vertical(), err
+	}
+	return t.String(), err
+}

@@ -1,0 +1,132 @@
+// Statements from text, and results as text.
+
+package tidb
+
+import (
+	"cmp"
+	"database/sql"
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+type statement struct {
+	text     string
+	vertical bool // it ends with \G
+}
+
+// token matches the next piece of SQL within which no statement ends. Strings and comments that aren't closed reach to the end.
+var token = regexp.MustCompile(`(?s)^(?:'(?:[^'\\]|\\.)*'?|"(?:[^"\\]|\\.)*"?|` + "`[^`]*`?" + `|/\*.*?(?:\*/|$)|(?:#|--[ \t\r]|--\n)[^\n]*|\\G|\w+|.)`)
+
+// split returns the complete statements of a text, and the beginning of the next one. Neither begins with a space or a line comment.
+func split(text string) (statements []statement, rest string) {
+	start := 0
+	for at := 0; at < len(text); {
+		t := token.FindString(text[at:])
+		if strings.HasPrefix(t, "--\n") {
+			t = "--" // an empty comment
+		}
+		end := at + len(t)
+		switch {
+		case t == ";" || t == `\G`:
+			if at > start {
+				statements = append(statements, statement{text[start:at], t != ";"})
+			}
+			start = end
+		case at == start && (strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")):
+			start = end
+		}
+		at = end
+	}
+	return statements, text[start:]
+}
+
+// table is the result of a query. Its first row has the names of the columns.
+type table [][]string
+
+func readTable(rows *sql.Rows) (table, error) {
+	names, err := rows.Columns()
+	t, values := table{names}, make([]any, len(names))
+	for err == nil && rows.Next() {
+		row := make([]string, len(names))
+		for i := range row {
+			values[i] = (*cell)(&row[i])
+		}
+		t, err = append(t, row), rows.Scan(values...)
+	}
+	return t, cmp.Or(err, rows.Err())
+}
+
+type cell string
+
+// Scan implements sql.Scanner.
+func (c *cell) Scan(value any) error {
+	*c = cell(fmt.Sprint(value))
+	switch v := value.(type) {
+	case nil:
+		*c = "NULL"
+	case []byte:
+		if *c = cell(v); !utf8.Valid(v) {
+			*c = cell(fmt.Sprintf("0x%X", v))
+		}
+	case float64:
+		if math.Abs(v) >= 1 && math.Abs(v) < 1e15 {
+			*c = cell(strconv.FormatFloat(v, 'f', -1, 64))
+		}
+	}
+	return nil
+}
+
+// String draws the table as the client of MySQL does.
+func (t table) String() string {
+	if len(t[0]) == 0 {
+		return "OK\n"
+	}
+	widths := make([]int, len(t[0]))
+	for _, row := range t {
+		for i, text := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(text))
+		}
+	}
+	rule := "+"
+	for _, width := range widths {
+		rule += strings.Repeat("-", width+2) + "+"
+	}
+	var b strings.Builder
+	for n, row := range t {
+		if n <= 1 {
+			b.WriteString(rule + "\n")
+		}
+		for i, text := range row {
+			b.WriteString("| " + text + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text)+1))
+		}
+		b.WriteString("|\n")
+	}
+	return fmt.Sprintf("%s%s\n%s\n", &b, rule, countRows(len(t)-1))
+}
+
+// vertical returns a line for each column of each row.
+func (t table) vertical() string {
+	width := 0
+	for _, name := range t[0] {
+		width = max(width, utf8.RuneCountInString(name))
+	}
+	var b strings.Builder
+	for n, row := range t[1:] {
+		fmt.Fprintf(&b, "*** row %d\n", n+1)
+		for i, text := range row {
+			fmt.Fprintf(&b, "%*s: %s\n", width, t[0][i], text)
+		}
+	}
+	return b.String() + countRows(len(t)-1) + "\n"
+}
+
+func countRows(n int) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprint(n, " rows")
+}

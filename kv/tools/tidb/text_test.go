@@ -1,0 +1,44 @@
+package tidb
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Statements are made of pieces that hide semicolons, and are fed line by line as at the prompt.
+func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
+	pieces := []string{
+		" ", "\n", "a", "1--1", `';'`, `'\';'`, `''';'`, `'\\'`, "'\n;\n'", `";\G"`, "`;\\`", "/* ; ' */", "/*\n;*/", "-- ;'\n", "#;\"\n", " --\n", "'ü\xff;'",
+	}
+	between := []string{"", " ", "\n", ";", "-- ;\n", "# '\n", "--\n"}
+	rng := rand.New(rand.NewPCG(1, 0))
+	for range 500 {
+		var text, rest string
+		var want, got []statement
+		for range 3 {
+			s := statement{"DO", rng.IntN(2) == 0}
+			for range rng.IntN(6) {
+				s.text += pieces[rng.IntN(len(pieces))]
+			}
+			want = append(want, s)
+			text += between[rng.IntN(len(between))] + s.text + map[bool]string{false: ";", true: `\G`}[s.vertical]
+		}
+		for line := range strings.Lines(text + "\n") {
+			var found []statement
+			found, rest = split(rest + line)
+			got = append(got, found...)
+		}
+		require.Equal(t, want, got, "%q", text)
+		require.Empty(t, rest, "%q", text)
+	}
+}
+
+func TestResultsAreDrawnAsTables(t *testing.T) {
+	result := table{{"id", "name"}, {"100", "Zoë"}}
+	assert.Equal(t, "+-----+------+\n| id  | name |\n+-----+------+\n| 100 | Zoë  |\n+-----+------+\n1 row\n", result.String())
+	assert.Equal(t, "*** row 1\n  id: 100\nname: Zoë\n1 row\n", result.vertical())
+}
