@@ -4,12 +4,11 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index to the highest index that is durable on a quorum (quorumValue of match).
-// The leader counts only entries of its own term, which begin at leader.termStart: a later leader may still replace an
-// entry of an earlier term, even if a majority has it (§5.4.2, figure 8). Such an entry is committed together with a
-// later entry of the leader's own term.
+// maybeCommit raises the leader's commit index as far as is safe. An entry of the leader's own term (termStart) is committed
+// once a quorum has it on disk (quorumValue of match, which the leader has for itself too). Copies of an earlier term's entry
+// prove nothing, because a later leader may still replace it (§5.4.2, figure 8); it is committed with the entries after it.
 //
-// Followers learn the commit index from the next append or heartbeat, or at once if maybeBroadcastCommit decides so.
+// If the index rises, maybeBroadcastCommit gets the old one, and decides when the followers learn of it.
 func (r *raft) maybeCommit() {
 	list := r.leader.progress
 	index := r.members.quorumValue(func(id uint64) uint64 { return findProgress(list, id).match })

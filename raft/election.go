@@ -14,9 +14,14 @@ import (
 //	    +--------------------+--------------------+----------------------------+
 //	        a higher term, the leader of this term, or rejections by a quorum
 
-// resetElectionTimer restarts the election timer: electionElapsed is 0, and electionTimeout is a new random number
-// (cfg.Rand) from ElectionTicks to 2*ElectionTicks-1, each with the same probability. Nodes with different timeouts
-// rarely split the vote (§5.2).
+// candidate is the state of one campaign. Only a candidate or pre-candidate has it.
+type candidate struct {
+	votes []ballot
+}
+
+// resetElectionTimer begins a new wait for a leader (electionElapsed, electionTimeout). Its length is uniform from
+// ElectionTicks to 2*ElectionTicks-1, and drawn from cfg.Rand for each wait: nodes that have split a vote are then unlikely to
+// split the next (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
@@ -37,21 +42,29 @@ func (r *raft) promotable() bool {
 // quorum rejects it, it isn't needed.
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign starts an election. With pre-vote, the default, this node becomes a pre-candidate and requests pre-votes for
-// the next term. With Config.DisablePreVote it becomes a candidate and requests votes in its new term. The requests are
-// not forced.
-func (r *raft) campaign() {
-	if r.cfg.DisablePreVote {
+// campaign begins an election, and drops the one in progress. The caller has checked that this node may campaign.
+//
+// A candidate enters the next term (enterTerm), votes for itself, and asks every other voter (members, isVoter). The end of its
+// log goes with each request, so that the voter can compare. The request relies on the candidate's own vote, which a crash must
+// not undo (sendDeferred).
+//
+// A node that can't win should not raise the others' terms. So it first asks the same question about the next term as a
+// pre-candidate, with MsgPreVote, and keeps its term and vote. It skips that with Config.DisablePreVote, and with force, which
+// the vote requests then carry as Force.
+//
+// In both roles the node knows no leader, has a new r.candidate and a new timeout, and has its own vote: a single voter wins at
+// once.
+func (r *raft) campaign(force bool) {
+	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
-		r.requestVotes(MsgVote, r.term, false)
+		r.requestVotes(MsgVote, r.term, force)
 		return
 	}
 	r.becomePreCandidate()
 	r.requestVotes(MsgPreVote, r.term+1, false)
 }
 
-// becomePreCandidate makes this node a pre-candidate without votes and without a known leader, and restarts the
-// election timer. The term and the vote don't change.
+// becomePreCandidate makes this node a pre-candidate without votes. Its term and its vote stay.
 func (r *raft) becomePreCandidate() {
 	r.resetElectionTimer()
 	r.role = StatePreCandidate
@@ -59,8 +72,7 @@ func (r *raft) becomePreCandidate() {
 	r.candidate = &candidate{}
 }
 
-// becomeCandidate enters the next term (enterTerm), and makes this node a candidate without votes and without a known
-// leader. It sets r.vote to its own id.
+// becomeCandidate makes this node a candidate of the next term, which votes for itself and has counted no votes yet.
 func (r *raft) becomeCandidate() {
 	r.enterTerm(r.term + 1)
 	r.role = StateCandidate
@@ -69,10 +81,7 @@ func (r *raft) becomeCandidate() {
 	r.candidate = &candidate{}
 }
 
-// requestVotes sends a request of type t (MsgVote or MsgPreVote) for the given term to every other voter. The request
-// carries force and the index and term of the last entry. It is deferred, because a candidate has voted for itself, and
-// that vote must be durable first. This node's own vote counts, too (recordVote, countVotes): a single voter wins at
-// once.
+// requestVotes asks every other voter for a vote or a pre-vote (t) in the given term, and counts this node's own.
 func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 	for _, id := range r.members.members() {
 		if id == r.id || !r.members.isVoter(id) {
@@ -94,24 +103,20 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote responds to a candidate of the current term, or to a pre-candidate of any term.
+// handleVote answers a MsgVote of the current term, or a MsgPreVote of this or a later one.
 //
-// It grants a vote (MsgVoteResp) if the candidate's log is at least as up to date as this node's (upToDate, §5.4.1),
-// and if this node has already voted for the candidate in this term, or has neither voted nor seen a leader in it
-// (§5.2). A granted vote is stored in vote. It also restarts the wait for a leader: electionElapsed is 0, and the
-// timeout may stay.
+// A node has one vote per term, so that a term has one leader (§5.2). It may repeat its vote, since answers get lost. It gives
+// no new one once it knows the term's leader. And it never supports a candidate whose log is less up to date than its own
+// (r.log.last, lastTerm), because that one may lack committed entries (§5.4.1). A vote is durable before its answer leaves
+// (sendDeferred), and restarts the wait for a leader.
 //
-// It grants a pre-vote (MsgPreVoteResp) if the log is up to date, the requested term is higher than the current one, no
-// leader is alive (heardFromLeader), and this node's own campaign has no priority (hasPriority). A pre-vote changes no
-// state.
-//
-// The response is deferred until the vote is durable. A granted pre-vote carries the requested term. A rejected pre-vote carries
-// the higher of this node's term and the candidate's term (the requested term minus one). So an outdated candidate learns the
-// current term.
+// A pre-vote changes nothing. It is granted under the same rule for logs, for a term that this node hasn't entered, and only if
+// no leader is alive (heardFromLeader). A grant carries the requested term. A rejection carries this node's term, from which an
+// outdated candidate learns it, but at least the candidate's present one, or it would be dropped as stale.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
-		grant = grant && m.Term > r.term && !r.heardFromLeader() && !r.hasPriority(m)
+		grant = grant && m.Term > r.term && !r.heardFromLeader()
 		answer := Message{Type: MsgPreVoteResp, To: m.From, Term: m.Term, Reject: !grant}
 		if !grant {
 			answer.Term = max(r.term, m.Term-1) // never below the candidate's own term
@@ -144,9 +149,9 @@ func (r *raft) hasPriority(m *Message) bool {
 		r.id > m.From && m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
 }
 
-// handleVoteResp counts a response to this node's current campaign. For a candidate that is a MsgVoteResp of its term.
-// For a pre-candidate it is a MsgPreVoteResp: a grant for the next term, or a rejection in the current term. Other
-// responses have no effect.
+// handleVoteResp counts a response towards this node's campaign, which it may decide (countVotes). Responses are late and
+// duplicated, so each voter counts once, and only for the question that it answers: a MsgVoteResp for a candidate of its term,
+// a MsgPreVoteResp for a pre-candidate. A granted pre-vote must be for the next term.
 func (r *raft) handleVoteResp(m *Message) {
 	asking := r.role == StateCandidate && m.Type == MsgVoteResp && m.Term == r.term ||
 		r.role == StatePreCandidate && m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
@@ -156,18 +161,21 @@ func (r *raft) handleVoteResp(m *Message) {
 	}
 }
 
-// recordVote stores a voter's response in candidate.votes. The first response of a voter counts; duplicates have no
-// effect.
+// recordVote stores a voter's response, unless it has one already.
 func (r *raft) recordVote(id uint64, granted bool) {
 	if findBallot(r.candidate.votes, id) < 0 {
 		r.candidate.votes = append(r.candidate.votes, ballot{id: id, granted: granted})
 	}
 }
 
-// countVotes acts on the result of tally, if the election is decided. A candidate with a quorum of votes becomes the
-// leader. A pre-candidate with a quorum becomes a candidate and requests votes, without force. If a quorum rejects,
-// this node becomes a follower in its term without a known leader, and waits for the next timeout; removed is reset,
-// because the cluster doesn't need this node.
+// countVotes ends the campaign of a candidate or pre-candidate if the responses so far decide it. It also runs when the voters
+// have changed. hasQuorum knows which nodes count.
+//
+// With a quorum of pre-votes the election itself begins, without force. With a quorum of votes this node is the leader of its
+// term: it has the state of a leader (initLeader) instead of a candidate's, and new timers (enterTerm). Its log ends with a
+// new, empty entry (appendEntry), with which the entries of earlier terms will be committed (§5.4.2, §8).
+//
+// A node that can no longer get a quorum gives up (loseElection).
 func (r *raft) countVotes() {
 	switch r.members.tally(r.candidate.votes) {
 	case voteWon:
@@ -178,20 +186,23 @@ func (r *raft) countVotes() {
 		r.becomeCandidate()
 		r.requestVotes(MsgVote, r.term, false)
 	case voteLost:
-		r.removed = false
-		r.becomeFollower(r.term, None)
+		r.loseElection()
 	}
 }
 
-// enterLaterTerm handles a message with a higher term than the current one. It reports whether the message must still
-// be processed. Normally this node enters that term as a follower (§5.1), and the message is processed in it. The
-// sender is the leader if only leaders send this type (fromLeader); otherwise the leader is unknown. In three cases
-// this node's state stays as it is:
+// loseElection makes a candidate a follower that waits for its next timeout. A removed voter has learned that it isn't needed.
+func (r *raft) loseElection() {
+	r.removed = false
+	r.becomeFollower(r.term, None)
+}
+
+// enterLaterTerm sees each message of a later term first, and reports whether it is to be processed. The later term shows that
+// this node is out of date, so it becomes a follower in that term (§5.1; becomeFollower). It knows the leader if only leaders
+// send such a message (fromLeader).
 //
-//   - MsgPreVote asks about a term that doesn't exist yet (dissertation §9.6). It is processed.
-//   - MsgPreVoteResp that grants carries the term of this node's planned campaign. It is processed. (A rejection carries an
-//     existing term, so the normal case applies.)
-//   - MsgVote without Force, while this node sticks to its leader (sticksToLeader), is ignored (§6).
+// The term of a pre-vote request, and of a granted pre-vote, doesn't exist yet, so it changes nothing (dissertation §9.6). A
+// node that sticks to its leader (sticksToLeader) ignores a vote request together with its term, unless the request has Force
+// (§6).
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:
@@ -222,8 +233,7 @@ const (
 	voteLost // a quorum can no longer be reached
 )
 
-// tally returns the result of an election: voteWon if a quorum (hasQuorum) granted its votes, voteLost if the voters that
-// haven't rejected are no longer a quorum, and otherwise votePending. Ballots of nodes that are not voters don't count.
+// tally returns the result of an election. It is lost once the voters that have not rejected are no quorum.
 func (c *membership) tally(votes []ballot) voteResult {
 	granted := func(id uint64) bool {
 		i := findBallot(votes, id)
@@ -248,33 +258,30 @@ type ballot struct {
 	granted bool
 }
 
+// findBallot returns the position of a voter's response, or -1.
 func findBallot(votes []ballot, id uint64) int {
 	return slices.IndexFunc(votes, func(b ballot) bool { return b.id == id })
 }
 
-// becomeLeader makes a candidate the leader of the current term. The timers restart (enterTerm), candidate is nil, and
-// lead is this node. The new leader state has
-//
-//   - termStart: the index of the first entry of this term;
-//   - pendingConfIndex: assumedConfIndex;
-//   - progress: new for every member, because what an earlier leader knew may be wrong. progressOf builds the list, but keeps
-//     existing elements of r.leader.progress. So r.leader must already be the new state, without progress, at that call.
-//
-// The log ends with a new, empty entry of this term (appendEntry). When that is committed, so are all entries of
-// earlier terms (§5.4.2), and the leader can serve reads (§8). Reads that waited for a leader move to this leader's queue
-// (takeForwardedReads). The progress of each follower starts at the empty entry, so the first append carries it.
+// becomeLeader makes a candidate the leader of its term, and appends the term's first entry.
 func (r *raft) becomeLeader() {
 	r.enterTerm(r.term)
 	r.candidate = nil
 	r.role = StateLeader
 	r.lead = r.id
+	r.initLeader()
+	r.appendEntry(EntryNormal, nil)
+}
+
+// initLeader creates r.leader for a term whose first entry will be the next one of the log. The progress of each member is new,
+// because what an earlier leader knew may be wrong. Reads that waited for a leader are now this node's to serve.
+func (r *raft) initLeader() {
 	r.leader = &leader{
 		termStart:        r.log.last() + 1,
 		pendingConfIndex: r.assumedConfIndex(),
 	}
 	r.leader.progress = r.progressOf(r.members.members())
 	r.takeForwardedReads()
-	r.appendEntry(EntryNormal, nil)
 }
 
 // newProgress returns the initial progress of a member. It assumes that the member has the whole log, which the first
@@ -311,6 +318,6 @@ func (r *raft) campaignNow() error {
 	if promised || !r.promotable() {
 		return fmt.Errorf("node %d in term %d: %w", r.id, r.term, ErrNotPromotable)
 	}
-	r.campaign()
+	r.campaign(false)
 	return nil
 }

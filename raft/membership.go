@@ -98,18 +98,17 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply returns the configuration after a change. If the change isn't possible, it returns the current configuration
-// and ErrBadConfChange.
+// apply returns the configuration after a change, and leaves this one as it is (M4; insertSorted and [remove] return new
+// lists).
 //
-//   - Without a known configuration (no voters) no change is possible.
-//   - A change without Changes ends a joint configuration (leaveJoint). In a joint configuration no other change is
-//     possible.
-//   - Otherwise the Changes take effect one after the other (applyOne). If the voters then differ in more than one node
-//     (symmetricDifference), or if the Transition isn't ConfChangeAuto, the result is a joint configuration
-//     (enterJoint). It ends automatically unless the Transition is ConfChangeJointExplicit.
-//   - Otherwise the result is the new configuration, if it is valid (check); it needs a voter.
+// The Changes take effect in their order, and each gives its node one role or none. Old and new majorities must overlap. So if
+// the voters then differ in more than one node, the result is joint, with the present voters as outgoing; a Transition other
+// than ConfChangeAuto demands that too. It ends automatically unless the Transition is ConfChangeJointExplicit. An outgoing
+// voter that becomes a learner still votes, and waits in learnersNext.
 //
-// apply and the functions that it calls don't modify the current configuration, whose lists are shared (M4).
+// A change without Changes ends a joint configuration, and is the only change that one permits. A node that knows no
+// configuration yet (M1) can't apply any. These refusals, a change of the node None or of an unknown type, and a result that
+// isn't valid ([membership.check]) are ErrBadConfChange.
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
@@ -132,9 +131,7 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 	return next, next.check()
 }
 
-// applyOne applies the change of one node to the configuration under construction. The node leaves its current list and
-// joins the voters, the learners, or no list; remove and insertSorted create new lists. A node that already has the
-// requested role keeps it. It returns ErrBadConfChange for the node None or an unknown type.
+// applyOne gives one node its new role in the configuration under construction, or returns ErrBadConfChange.
 func (c *membership) applyOne(change ConfChangeSingle) error {
 	id := change.NodeID
 	if id == None {
@@ -154,9 +151,7 @@ func (c *membership) applyOne(change ConfChangeSingle) error {
 	return nil
 }
 
-// enterJoint returns the joint configuration between this one and next. It has the voters and learners of next, this
-// configuration's voters as outgoing, and the given autoLeave. A voter that becomes a learner still votes in the
-// outgoing half, so it is in learnersNext and not in learners. The result must be valid (check).
+// enterJoint returns the joint configuration between this one and next, and an error if it is not valid.
 func (c *membership) enterJoint(next membership, autoLeave bool) (membership, error) {
 	next.outgoing = c.voters
 	next.autoLeave = autoLeave
@@ -171,8 +166,7 @@ func (c *membership) enterJoint(next membership, autoLeave bool) (membership, er
 	return next, next.check()
 }
 
-// leaveJoint returns the configuration that follows a joint one: the same voters, and learnersNext among the learners.
-// The result must be valid (check). It returns ErrBadConfChange if this configuration isn't joint.
+// leaveJoint returns the configuration that follows a joint one, or ErrBadConfChange if this one is not joint.
 func (c *membership) leaveJoint() (membership, error) {
 	if !c.joint() {
 		return *c, fmt.Errorf("%w: the configuration is not joint", ErrBadConfChange)
@@ -200,16 +194,14 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the initial pendingConfIndex of a new leader. An earlier leader may have appended a
-// configuration change that isn't applied here, or not even committed. Instead of searching for it, the leader assumes
-// that it is the last entry of its log, which doesn't have the no-op of the new term yet. So it accepts no change until
-// that entry has been applied.
+// assumedConfIndex returns the first pendingConfIndex of a new leader, before the entry that opens its term is appended. An
+// earlier leader may have left a configuration change anywhere in the log, even an uncommitted one, and two changes in progress
+// allow two leaders. The log isn't searched, so the result must cover every entry.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
-// checkProposedConf reports whether the leader may append a configuration change, which data encodes. The previous
-// change must have been applied (§6), since the new one depends on its result; otherwise it returns
-// ErrConfChangePending. It returns ErrBadConfChange for data that doesn't decode, and for a change that the current
-// configuration doesn't permit.
+// checkProposedConf reports whether the leader may append the configuration change that data encodes (DecodeConfChange). A
+// change depends on the result of the one before, so it returns ErrConfChangePending until that is applied (pendingConfIndex;
+// §6). A change that doesn't decode or can't be applied must not enter the log: ErrBadConfChange.
 func (r *raft) checkProposedConf(data []byte) error {
 	if r.leader.pendingConfIndex > r.log.applied {
 		return fmt.Errorf("at index %d: %w", r.leader.pendingConfIndex, ErrConfChangePending)
@@ -233,13 +225,15 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig puts a configuration into effect. It updates r.removed (noteRemoval) before r.members becomes next, because
-// noteRemoval compares the two. The rest depends on the role:
+// switchToConfig puts a configuration into effect (r.members), after noteRemoval has compared it with the old one.
 //
-//   - A leader has progress for exactly the members of next (progressOf), and acts on the new quorum (leaderAfterSwitch).
-//   - A candidate or pre-candidate that is not promotable under the new configuration becomes a follower in its term without a
-//     known leader. Otherwise its votes count again, because the quorum may have become smaller (countVotes).
-//   - For a follower nothing else changes.
+// No further message may arrive, so whatever the new quorum decides is decided now: a leader's commit index and reads
+// (maybeCommit, confirmReads), a candidate's election (countVotes). A candidate or pre-candidate that is no longer
+// [raft.promotable] becomes a follower without a leader instead.
+//
+// What relied on the old configuration ends. A leader has progress for exactly the new members (progressOf), no lease
+// (dropLease), and no transfer to a node without a vote (abortTransfer). If it has lost its own vote, it looks for a successor
+// (maybeTransferAfterRemoval).
 func (r *raft) switchToConfig(next membership) {
 	r.noteRemoval(&next)
 	r.members = next
@@ -275,12 +269,7 @@ func (r *raft) progressOf(members []uint64) []progress {
 	return list
 }
 
-// leaderAfterSwitch updates a leader's state for a new configuration:
-//
-//   - A transfer to a node that is not a voter is aborted (abortTransfer).
-//   - The lease, which another quorum granted, has ended (readRounds.dropLease).
-//   - The leader commits the entries and confirms the reads for which the new quorum suffices (maybeCommit, confirmReads).
-//   - A leader that has lost its vote looks for a successor (maybeTransferAfterRemoval).
+// leaderAfterSwitch brings a leader's transfer, lease, commit index and reads in line with a new configuration.
 func (r *raft) leaderAfterSwitch() {
 	if !r.members.isVoter(r.leader.transferee) {
 		r.abortTransfer()
@@ -291,11 +280,9 @@ func (r *raft) leaderAfterSwitch() {
 	r.maybeTransferAfterRemoval()
 }
 
-// maybeLeaveJoint appends the change that ends a joint configuration: an EntryConfChange with an encoded empty change.
-// It does so if this node is the leader, the configuration demands it (autoLeave), and no change is pending
-// (leader.pendingConfIndex is applied). The last condition means that the change that entered the joint configuration is applied,
-// and that the change that ends it isn't appended yet. No limit for proposals applies, because a busy cluster must not stay in a
-// joint configuration.
+// maybeLeaveJoint runs on every node when entries have been applied. The leader of a joint configuration that ends
+// automatically (autoLeave) appends the empty ConfChange that ends it (appendEntry): once, and only when no other change is
+// pending. No limit for proposals applies, because a busy cluster must not stay in a joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

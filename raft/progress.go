@@ -80,58 +80,6 @@ func (p *progress) due(last uint64) bool {
 	return (p.next <= last || p.sendIfEmpty || p.sendCommit) && !p.paused()
 }
 
-// sent records an append with these entries. In probe, the next append waits for a response (probeSent). In replicate,
-// an append with entries joins inflights, with its last index and size (totalBytes), and next moves past the entries.
-func (p *progress) sent(entries []Entry) {
-	switch {
-	case p.state == ProgressProbe:
-		p.probeSent = true
-	case len(entries) > 0: // replicate: pipeline
-		last := entries[len(entries)-1].Index
-		p.inflights.add(last, totalBytes(entries))
-		p.next = last + 1
-	}
-}
-
-// acked records that the member has all entries up to index. match never falls, and next stays above it, because
-// acknowledgements may be stale or duplicated. The state changes as follows:
-//
-//   - probe: replicate, if the acknowledgement covers the entry before next. Other acknowledgements don't answer the current probe;
-//   - replicate: the acknowledged appends leave inflights (freeTo);
-//   - snapshot: replicate, once match has reached pendingSnapshot.
-func (p *progress) acked(index uint64) {
-	p.match = max(p.match, index)
-	p.next = max(p.next, p.match+1)
-	switch p.state {
-	case ProgressProbe:
-		if index == p.next-1 {
-			p.become(ProgressReplicate)
-		}
-	case ProgressReplicate:
-		p.inflights.freeTo(index)
-	case ProgressSnapshot:
-		if p.match >= p.pendingSnapshot {
-			p.become(ProgressReplicate)
-		}
-	}
-}
-
-// rejected records that the member lacks the entry prev, which precedes the append, and that the logs match at most up
-// to hint. The leader probes again: next becomes hint+1, but at most prev, and stays above match. A stale rejection changes
-// nothing. It is stale in these cases:
-//
-//   - prev isn't above match, because the member has acknowledged it since;
-//   - in probe, prev isn't next-1, because another append is in flight;
-//   - in snapshot, always.
-func (p *progress) rejected(prev, hint uint64) {
-	stale := prev <= p.match || p.state == ProgressProbe && prev != p.next-1 || p.state == ProgressSnapshot
-	if stale {
-		return
-	}
-	p.become(ProgressProbe)
-	p.next = max(p.match+1, min(prev, hint+1))
-}
-
 // totalBytes returns the size of the entries, as limits count it.
 func totalBytes(entries []Entry) uint64 {
 	var sum uint64

@@ -21,9 +21,9 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 	return values[len(values)-majority(len(values))]
 }
 
-// quorumValue returns the largest value that a quorum has reached: for match indexes the index that may be committed,
-// for rounds of heartbeats the newest confirmed round. A quorum is a majority of voters and, in a joint configuration,
-// also a majority of outgoing (majorityValue of each).
+// quorumValue returns the largest value that a quorum has reached: for match indexes the index that may be committed, for
+// rounds of heartbeats the newest confirmed round. A quorum is a majority of voters and, in a joint configuration, also a
+// majority of outgoing. An empty list sets no limit.
 func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
 	var scratch [8]uint64 // avoids an allocation for clusters of the usual size
 	return min(majorityValue(scratch[:0], c.voters, value), majorityValue(scratch[:0], c.outgoing, value))

@@ -74,11 +74,6 @@ type leader struct {
 	reads readRounds
 }
 
-// candidate is the state that only a candidate or pre-candidate has.
-type candidate struct {
-	votes []ballot
-}
-
 // outbox collects the output for the next Ready.
 type outbox struct {
 	immediate  []Message // may be sent before anything is durable
@@ -154,7 +149,7 @@ func (r *raft) tick() {
 	if r.electionElapsed >= r.electionTimeout {
 		r.resetElectionTimer()
 		if r.promotable() && r.mayLead(r.log.last()) {
-			r.campaign()
+			r.campaign(false)
 		}
 	}
 }
@@ -202,7 +197,7 @@ func (r *raft) step(m *Message) error {
 	case m.Type.isTermless():
 		return r.stepTermless(m)
 	case m.Term < r.term:
-		r.refuseOldTerm(m)
+		r.refuse(m)
 		return nil
 	case m.Term > r.term && !r.enterLaterTerm(m):
 		return nil
@@ -248,8 +243,8 @@ func (r *raft) validateInTerm(m *Message) error {
 	return nil
 }
 
-// refuseOldTerm responds to a request of an earlier term with the current term, so that the sender steps down.
-func (r *raft) refuseOldTerm(m *Message) {
+// refuse rejects a request with the current term. A sender that is in an earlier term steps down.
+func (r *raft) refuse(m *Message) {
 	answer := Message{To: m.From, Reject: true}
 	switch m.Type {
 	case MsgApp, MsgSnap, MsgHeartbeat:
@@ -277,7 +272,11 @@ func (r *raft) stepInTerm(m *Message) error {
 			r.handleVote(m)
 		}
 	case MsgPreVote:
-		r.handleVote(m)
+		if r.hasPriority(m) {
+			r.refuse(m)
+		} else {
+			r.handleVote(m)
+		}
 	case MsgVoteResp, MsgPreVoteResp:
 		r.handleVoteResp(m)
 	case MsgApp, MsgHeartbeat, MsgSnap:
@@ -333,7 +332,16 @@ func (r *raft) stepToLeader(m *Message) error {
 		r.handleHeartbeatResp(p)
 		return nil
 	}
-	return r.handleAppendResp(p, m)
+	if m.Reject && r.cfg.LinearBacktrack {
+		m.Hint, m.LogTerm = m.Index, r.term // a hint that excludes nothing
+	}
+	before := p.match
+	err := r.handleAppendResp(p, m)
+	if p.match > before {
+		r.maybeSendTimeoutNow(p)
+		r.maybeTransferAfterRemoval()
+	}
+	return err
 }
 
 // stepTermless serves a forwarded request if this node is the leader.

@@ -44,19 +44,14 @@ type Ready struct {
 // write is a Ready whose write isn't known to be durable.
 type write struct {
 	number   uint64
-	last     uint64 // the log is durable up to here after the write, unless it was truncated since
-	term     uint64
-	snapshot *Snapshot
+	last     uint64    // the log is durable up to here after the write, unless it was truncated since
+	term     uint64    // the node's term at the Ready
+	snapshot *Snapshot // the pending snapshot, even if an earlier Ready has returned it
 }
 
-// HasReady reports whether Ready would return any work. It is false between Ready and Advance. It changes no state and
-// doesn't read Storage. There is work if
-//
-//   - outbox holds a message or a read state;
-//   - there are entries after log.inProgress;
-//   - there are committed entries after log.applying (see [raftLog.applyLimit]);
-//   - the hard or soft state differs from lastHard or lastSoft. A new snapshot changes the hard state, too;
-//   - Ready would build messages ([raft.outputDue]).
+// HasReady reports whether Ready would return any work, including the messages that it has yet to build (outputDue). A node
+// that says no too often stalls, and one that says yes too often spins. It is false between Ready and Advance. It changes no
+// state and doesn't read Storage.
 func (rn *RawNode) HasReady() bool {
 	r := rn.r
 	if rn.outstanding {
@@ -67,9 +62,7 @@ func (rn *RawNode) HasReady() bool {
 		rn.hardState() != rn.lastHard || r.softState() != rn.lastSoft || r.outputDue()
 }
 
-// outputDue reports whether buildOutput would build messages. On a leader it would if reads can be served
-// ([raft.readsDue]), or if an append is due to another member ([progress.due]). On any other node it would if reads can
-// be forwarded ([raft.forwardReadsDue]). outputDue changes no state.
+// outputDue reports whether buildOutput would build messages. It changes no state.
 func (r *raft) outputDue() bool {
 	if r.role != StateLeader {
 		return r.forwardReadsDue()
@@ -86,8 +79,19 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work since the last Ready, with the messages that combine several inputs ([raft.buildOutput]). Call
-// Advance before the next Ready; otherwise Ready panics with ErrReadyTwice. If Storage fails, Ready returns the wrapped
+// Ready returns the work since the last Ready, each piece exactly once: what has changed of the states (lastHard, lastSoft),
+// the entries and the snapshot that no Ready has returned (unstable), and the outbox with the messages that buildOutput adds.
+// The result is the caller's, who may append to its slices; entries are shared with the log, not copied (U3).
+//
+// Committed entries come in order, in portions of Config.MaxApplyBytes, up to applyLimit. They count as applying from now on,
+// and no longer against the leader's limit (releaseUncommitted).
+//
+// Only the messages of outbox.immediate may leave before the write. Even they wait while the term isn't durable (durableTerm),
+// or the node could lead that term twice after a crash; and with Config.SequentialAppend.
+//
+// Anything may happen before the write ends, so each Ready leaves a record of it in log.writes.
+//
+// Call Advance before the next Ready; otherwise Ready panics with ErrReadyTwice. If Storage fails, Ready returns the wrapped
 // error and no work is lost: the next call returns all of it.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
@@ -113,9 +117,7 @@ func (r *raft) buildOutput() error {
 	return r.sendAppends()
 }
 
-// nextCommitted returns the next entries to apply: those after log.applying up to [raftLog.applyLimit], as many as fit
-// into MaxApplyBytes, but at least one if there is any. It changes no state; [raft.acceptApplying] does. It wraps
-// errors of Storage.
+// nextCommitted returns the next portion of entries to apply. It changes no state, so an error of Storage loses nothing.
 func (r *raft) nextCommitted() ([]Entry, error) {
 	lo, hi := r.log.applying+1, r.log.applyLimit(r.cfg.AsyncStorage)+1
 	entries, err := r.log.slice(lo, hi, r.cfg.MaxApplyBytes)
@@ -139,24 +141,17 @@ func (l *raftLog) applyLimit(async bool) uint64 {
 	return l.committed
 }
 
-// take moves the output of the state machine into a Ready. It can't fail. The Ready gets the next number and is
-// outstanding. SoftState and HardState are set if they have changed since the last Ready that had them (lastSoft,
-// lastHard). Entries and Snapshot come from [unstable.takeEntries] and [unstable.takeSnapshot], Messages and the number of
-// immediate ones from [outbox.take]. No message is immediate while the term isn't durable (r.durableTerm), or with
-// Config.SequentialAppend.
-//
-// committed comes from [raft.nextCommitted]. No later Ready returns these entries again ([raft.acceptApplying]), or the
-// same read states.
-//
-// Each Ready adds a write to log.writes, for [raft.persistedTo]. The write holds the Ready's number, the last entry in progress,
-// the term, and log.snapshot, even if an earlier Ready has returned that snapshot.
+// take moves the output of the state machine into a Ready, with these committed entries, and records its write. It can't fail.
 func (rn *RawNode) take(committed []Entry) Ready {
 	r := rn.r
 	rn.outstanding = true
 	rn.number++
 	rd := Ready{Number: rn.number, CommittedEntries: committed, ReadStates: r.outbox.readStates}
 	r.outbox.readStates = nil
-	r.acceptApplying(committed)
+	if len(committed) > 0 {
+		r.log.applying = committed[len(committed)-1].Index
+	}
+	r.releaseUncommitted(committed)
 	if r.softState() != rn.lastSoft {
 		rn.lastSoft = r.softState()
 		soft := rn.lastSoft
@@ -180,14 +175,8 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	return rd
 }
 
-// acceptApplying records that a Ready returns committed entries: log.applying becomes the index of the last one. On a
-// leader these entries no longer count as uncommitted. leader.uncommittedBytes counts only entries of the leader's own
-// term (from leader.termStart on). It falls by their size, but never below zero.
-func (r *raft) acceptApplying(committed []Entry) {
-	if len(committed) == 0 {
-		return
-	}
-	r.log.applying = committed[len(committed)-1].Index
+// releaseUncommitted runs when a Ready returns committed entries. A leader's own no longer count as uncommitted bytes.
+func (r *raft) releaseUncommitted(committed []Entry) {
 	if r.role != StateLeader {
 		return
 	}
@@ -198,9 +187,8 @@ func (r *raft) acceptApplying(committed []Entry) {
 	}
 }
 
-// take removes the messages from the outbox; [RawNode.take] removes the read states. It returns the immediate messages
-// followed by the deferred ones, and the number of immediate ones. The result belongs to the caller, so the outbox
-// doesn't reuse its memory.
+// take empties the outbox of messages. It returns the immediate ones followed by the deferred ones, and the number of the
+// former.
 func (o *outbox) take() (messages []Message, immediate int) {
 	messages, immediate = o.deferred, len(o.immediate)
 	if immediate > 0 {
@@ -228,11 +216,12 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance reports that the last Ready is done: its write is durable and its committed entries are applied. With
-// AsyncStorage it only reports that the caller has accepted the Ready. It panics with ErrAdvanceWithoutReady if there
-// is none. Without AsyncStorage, the writes of all Readies count as durable afterwards ([raft.persistedTo]), and the
-// committed entries that they returned count as applied ([raft.appliedTo]). If a snapshot arrived after the last Ready, the
-// applied index stays as it is: the snapshot is still pending (log.snapshot), although log.applying is already its index.
+// Advance reports that the last Ready is done: its write is durable (persistedTo) and its committed entries are applied
+// (appliedTo). A snapshot that arrived after the Ready is not, although log.applying is its index already: while it is pending,
+// the applied index stays.
+//
+// With AsyncStorage, Advance only reports that the caller has accepted the Ready. It panics with ErrAdvanceWithoutReady if
+// there is none.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -269,12 +258,11 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the writes up to the given number are durable. They leave log.writes. For each write, its term is now
-// durable (r.durableTerm), and so is the log up to its last entry (stableTo). Its snapshot, if it has one, is no longer pending
-// (log.snapshot) and counts as applied ([raft.appliedTo]). A leader's progress is up to date afterwards ([raft.persisted]), even
-// if no write was removed.
+// persistedTo records that the writes up to the given number have ended. What they held is durable, and nothing that came
+// later: the term (durableTerm), the entries (stableTo), and the snapshot, which is then no longer pending and counts as
+// applied (appliedTo). The records are up to date, because a truncation shortens them and a newer snapshot drops them.
 //
-// A write never holds an outdated snapshot: a newer one empties log.writes ([raftLog.restore]).
+// Only now may a leader count its own copy of these entries: [raft.persisted] runs after every call.
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

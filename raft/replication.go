@@ -64,11 +64,17 @@ func (r *raft) sendAppends() error {
 	return nil
 }
 
-// sendAppend sends a follower the entries from p.next on, as many as fit into MaxMessageBytes, or no entries if it has them all.
-// The MsgApp also carries the index and term of the entry before them, the commit index, and as Context the current
-// round of heartbeats (leader.reads.round). It may be sent before the leader's own log is durable (send). progress.sent
-// records it. If a required entry or term is compacted, sendAppend sends a snapshot instead (sendSnapshot). It returns
-// other errors of Storage.
+// sendAppend sends a follower one MsgApp with its next entries (raftLog.slice, Config.MaxMessageBytes), or with none if it has
+// them all. The message names the entry before them, by which the follower checks the whole history (§5.3). It carries the
+// commit index, and the round of heartbeats as Context (leader.reads.round). It promises nothing about the leader's disk
+// ([raft.send]).
+//
+// The caller has checked that an append is due. Afterwards the progress says what is in flight. A probe is a guess, so next
+// stays and no other append follows before an answer (probeSent). In replicate the leader expects success: next moves past the
+// entries, and they occupy the window (inflights.add, totalBytes). An empty append takes no room there.
+//
+// If the log no longer has what the message needs (ErrCompacted), the follower gets a snapshot instead (sendSnapshot). Other
+// errors of Storage are returned, and nothing is sent.
 func (r *raft) sendAppend(p *progress) error {
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
@@ -90,17 +96,32 @@ func (r *raft) sendAppend(p *progress) error {
 	return nil
 }
 
-// handleAppend is the follower's side of AppendEntries (figure 2). It makes the log match the leader's as far as the
-// message reaches, and acknowledges that.
+// sent records that an append with these entries is in flight.
+func (p *progress) sent(entries []Entry) {
+	switch {
+	case p.state == ProgressProbe:
+		p.probeSent = true
+	case len(entries) > 0: // replicate: pipeline
+		last := entries[len(entries)-1].Index
+		p.inflights.add(last, totalBytes(entries))
+		p.next = last + 1
+	}
+}
+
+// handleAppend is the follower's side of AppendEntries (figure 2).
 //
-//   - If the append begins below the commit index, the message is stale. The logs match up to the commit index, so the follower
-//     acknowledges that index (ackAppend).
-//   - If the log doesn't hold the entry before the append, it rejects (rejectAppend).
-//   - Otherwise it appends the entries (maybeAppend). The message covers the log up to its last entry, or up to the
-//     entry before the append if it is empty. The follower neither acknowledges nor commits beyond that index, even if the
-//     leader's commit index is higher. The log may hold further entries that differ from the leader's.
+// If the log has the entry before the append ([raftLog.matches]), the two logs are equal up to there, and afterwards up to the
+// end of the message. Only a conflict removes entries ([unstable.truncate], [raftLog.push]), because the message may be an old
+// one. What follows its end may be another leader's, so the follower acknowledges (ackAppend) and commits (commitTo) no
+// further. Committed entries are known to be equal and may be compacted: an append that begins below the commit index only gets
+// that index acknowledged.
 //
-// It returns errors of Storage and of maybeAppend, and then sends no response.
+// If the log lacks that entry, the follower rejects the append with a deferred MsgAppResp that repeats its Index and Context.
+// Hint and LogTerm name the last entry at which the logs can still be equal: neither its index nor its term is above those of
+// the missing one. So the leader needs one round trip for each differing term, not for each entry (end of §5.3). A search that
+// reaches a compacted entry ends there, with term 0.
+//
+// Errors of Storage are returned, and nothing is sent.
 func (r *raft) handleAppend(m *Message) error {
 	if m.Index < r.log.committed {
 		r.ackAppend(m, r.log.committed)
@@ -122,10 +143,7 @@ func (r *raft) handleAppend(m *Message) error {
 	return nil
 }
 
-// rejectAppend responds that the entry before the append is missing. The MsgAppResp has Reject, the Index of that entry
-// and the Context of the message. Hint and LogTerm are the index and term of the last entry up to which the logs may
-// match: its term is not higher than that of the leader's entry (findConflictByTerm). So the leader needs one round trip
-// for each diverging term instead of one for each entry (end of §5.3). The response is deferred.
+// rejectAppend responds that the entry before the append is missing, and says where the logs may match.
 func (r *raft) rejectAppend(m *Message) error {
 	hint, term, err := r.log.findConflictByTerm(m.Index, m.LogTerm)
 	if err != nil {
@@ -147,9 +165,8 @@ func (l *raftLog) matches(index, term uint64) (bool, error) {
 	return t == term, err
 }
 
-// maybeAppend makes the log match entries, which follow a matching entry (AppendEntries, steps 3 and 4 of figure 2). It
-// keeps entries that the log already holds. The first conflicting entry and all that follow it are replaced
-// (truncate). Without a conflict it removes nothing, because the message may be stale. It returns errors of Storage.
+// maybeAppend makes the log hold entries, which follow a matching entry (steps 3 and 4 of figure 2). It replaces the log from
+// the first conflict on, and without one removes nothing.
 func (l *raftLog) maybeAppend(entries []Entry) error {
 	n, err := l.countMatching(entries)
 	if err != nil || n == len(entries) {
@@ -173,10 +190,9 @@ func (l *raftLog) countMatching(entries []Entry) (int, error) {
 	return len(entries), nil
 }
 
-// findConflictByTerm returns the index and term of the last entry whose index is <= from and whose term is <= term. Another log
-// that holds the entry (from, term) can match this log at most up to there. The result may be index 0, with term 0. The parameter
-// from may be after the end of this log. If the search reaches a compacted entry, it returns that index with term 0; the follower
-// needs a snapshot then. It returns other errors of Storage.
+// findConflictByTerm returns the last entry whose index is at most from and whose term is at most term. Terms never fall along
+// a log, so one that holds the entry (from, term) can match this one only up to there. from may be after the end of this log. A
+// compacted entry ends the search, with term 0.
 func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64, err error) {
 	for index = min(from, l.last()); ; index-- {
 		termThere, err = l.term(index)
@@ -189,7 +205,19 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 	}
 }
 
-// handleAppendResp processes a follower's response to an append.
+// handleAppendResp learns from a follower's response where their logs are equal. Responses are late, duplicated and reordered,
+// so each counts only for what it still proves (P1; [progress.become] changes the state).
+//
+// An acknowledgement proves the logs equal up to its Index, which may commit entries (maybeCommit). The appends that it covers
+// leave the window (inflights.freeTo). It ends a probe if it reaches the entry before next, and a pending snapshot if it
+// reaches that: the leader then replicates.
+//
+// A rejection makes the leader probe further back. The next append follows the leader's last entry whose index is at most Hint
+// and whose term is at most LogTerm, or a compacted entry if the search reaches one. But it begins no later than at the
+// rejected Index, and after match. A rejection is stale, and changes nothing, if the follower has acknowledged that Index, if
+// the present probe asks about another one, or while a snapshot is pending.
+//
+// It returns errors of Storage.
 func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	if m.Reject {
 		return r.handleRejection(p, m)
@@ -199,29 +227,51 @@ func (r *raft) handleAppendResp(p *progress, m *Message) error {
 		return nil
 	}
 	r.maybeCommit()
-	r.maybeSendTimeoutNow(p)
-	r.maybeTransferAfterRemoval()
 	return nil
 }
 
-// handleRejection moves p.next back after a rejection (progress.rejected), past all entries whose term is higher than the term of
-// the follower's entry at the hint (m.Hint, m.LogTerm; findConflictByTerm). With Config.LinearBacktrack it moves back by one
-// entry. It returns errors of Storage.
-func (r *raft) handleRejection(p *progress, m *Message) error {
-	hint := m.Index
-	if !r.cfg.LinearBacktrack {
-		var err error
-		if hint, _, err = r.log.findConflictByTerm(m.Hint, m.LogTerm); err != nil {
-			return fmt.Errorf("raft: find conflict by term %d: %w", m.LogTerm, err)
+// acked records that the member has all entries up to index, and ends a probe or a snapshot that this answers.
+func (p *progress) acked(index uint64) {
+	p.match = max(p.match, index)
+	p.next = max(p.next, p.match+1)
+	switch p.state {
+	case ProgressProbe:
+		if index == p.next-1 {
+			p.become(ProgressReplicate)
 		}
+	case ProgressReplicate:
+		p.inflights.freeTo(index)
+	case ProgressSnapshot:
+		if p.match >= p.pendingSnapshot {
+			p.become(ProgressReplicate)
+		}
+	}
+}
+
+// handleRejection skips the leader's entries that the follower's hint excludes, and probes there.
+func (r *raft) handleRejection(p *progress, m *Message) error {
+	hint, _, err := r.log.findConflictByTerm(m.Hint, m.LogTerm)
+	if err != nil {
+		return fmt.Errorf("raft: find conflict by term %d: %w", m.LogTerm, err)
 	}
 	p.rejected(m.Index, hint)
 	return nil
 }
 
-// broadcastHeartbeat sends a heartbeat to every other member, with the current round (leader.reads.round) as Context.
-// Commit is the commit index, but at most the member's match index: its log may differ from the leader's after that,
-// and it must not commit what differs. A heartbeat promises nothing, so it needn't wait for the disk (send).
+// rejected records that the member lacks the entry prev, and that the logs match at most up to hint. A stale rejection changes
+// nothing.
+func (p *progress) rejected(prev, hint uint64) {
+	stale := prev <= p.match || p.state == ProgressProbe && prev != p.next-1 || p.state == ProgressSnapshot
+	if stale {
+		return
+	}
+	p.become(ProgressProbe)
+	p.next = max(p.match+1, min(prev, hint+1))
+}
+
+// broadcastHeartbeat sends every other member a MsgHeartbeat ([raft.send]), with the round of heartbeats as Context
+// (leader.reads.round). A heartbeat has no check of the log, so its Commit covers only entries that the member is known to
+// share with the leader.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]
@@ -233,7 +283,8 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// handleHeartbeat is the follower's side of a heartbeat whose commit index is within the log.
+// handleHeartbeat takes the leader's commit index, which is within this log (commitTo), and answers with a deferred
+// MsgHeartbeatResp that repeats Context.
 func (r *raft) handleHeartbeat(m *Message) {
 	r.log.commitTo(m.Commit)
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})

@@ -4,16 +4,15 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, for a start or restart. In the result:
+// newRaftLog returns the log that storage holds, for a start or restart. Everything in it is durable, and the invariants of
+// raftLog and unstable hold.
 //
-//   - all entries are durable: unstable is empty, begins after the last entry, and has nothing to write;
-//   - applied is the caller's value, but at least the snapshot's index, FirstIndex-1. No entry up to it is applied again (applying);
-//   - committed is the hard state's commit index, but at least applied;
-//   - lastTerm is the term of the last entry;
-//   - lastConfIndex is the last index, since the log isn't searched for configuration changes.
+// No entry may be applied twice: the application has those up to applied, and those that the snapshot covers. They are
+// committed even if the hard state says less, since its commit index isn't always synced. The log isn't searched for
+// configuration changes, so any entry may be one (lastConfIndex).
 //
-// An error of storage is wrapped, and says which read failed. newRaftLog returns ErrBadConfig if the commit or applied
-// index is beyond the last entry, which no crash can cause.
+// An error of storage is wrapped, and says which read failed. A commit or applied index beyond the last entry, which no crash
+// can cause, is ErrBadConfig.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

@@ -7,16 +7,14 @@ import (
 
 // Snapshots (§7): a follower whose next entry is compacted receives the state instead.
 
-// sendSnapshot sends a follower the snapshot of Storage (MsgSnap). Like an append, it needn't wait for the disk (send). The
-// follower's progress becomes ProgressSnapshot with the snapshot's index as pendingSnapshot. Until the follower acknowledges the
-// snapshot or the transport reports its outcome, the leader sends nothing else.
+// sendSnapshot sends a follower the snapshot of Storage in a MsgSnap, which needn't wait for the disk ([raft.send]). The leader
+// then sends it nothing else until the outcome is known (ProgressSnapshot, pendingSnapshot).
 //
-// It sends no snapshot to a follower that hasn't responded lately (progress.active), or while Storage is still creating
-// it (ErrSnapshotTemporarilyUnavailable). Then the progress is the same as after a lost snapshot (probeAfterSnapshot),
-// so that the response to a heartbeat triggers the next attempt, and sendSnapshot returns nil.
+// A snapshot is expensive, so a follower that hasn't responded lately (progress.active) gets none. Storage may also be creating
+// it still (ErrSnapshotTemporarilyUnavailable). Neither is an error: the progress is that of a probe in flight, so that the
+// next answered heartbeat leads to another attempt.
 //
-// It returns other errors of Storage, and an error for a snapshot that doesn't cover entry p.next. An error changes
-// nothing.
+// It returns other errors of Storage, and an error for a snapshot that doesn't cover entry p.next. An error changes nothing.
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
 		p.probeAfterSnapshot(false)
@@ -52,14 +50,17 @@ func (m *Message) checkSnapshot() error {
 	return nil
 }
 
-// handleSnapshot is the follower's side of MsgSnap. It ignores a snapshot that isn't ahead of the commit index. If the
-// log holds the snapshot's last entry ([raftLog.matches]), it only commits up to there, and keeps the entries that
-// follow. Otherwise it installs the snapshot: it restores the log ([raftLog.restore]) and switches to the snapshot's
-// configuration ([newMembership], [raft.switchToConfig]). That configuration may lack this node; a later entry will add
-// it. Messages are shared, so the log gets its own copy of the metadata (ConfState.clone). Data is immutable and is not copied.
+// handleSnapshot is the follower's side of a valid MsgSnap. The message may be late or repeated, and must undo nothing:
+// committed entries stay, and so does a log that has the snapshot's last entry ([raftLog.matches]), whose later entries may be
+// acknowledged. That log only learns what is committed.
 //
-// In all cases it responds with a deferred MsgAppResp for the commit index, up to which the logs match. It returns
-// errors of Storage, and then changes nothing and sends no response.
+// Any other log is replaced. It is then empty, ends at the snapshot, and is committed up to there. The snapshot is pending
+// (unstable) and goes into the next Ready in place of the entries that it covers; it isn't applied yet, and no earlier write
+// makes anything durable any more. Its configuration takes effect at once (newMembership, switchToConfig), even if it lacks
+// this node. Messages are shared, so the log needs its own copy of the metadata (ConfState.clone), though not of the data.
+//
+// The answer is always a deferred MsgAppResp for the commit index, up to which the logs are equal. After an error of Storage,
+// which is returned, nothing has changed and nothing is sent.
 func (r *raft) handleSnapshot(m *Message) error {
 	meta := m.Snapshot.Metadata
 	if meta.Index > r.log.committed {
@@ -81,10 +82,7 @@ func (r *raft) handleSnapshot(m *Message) error {
 	return nil
 }
 
-// restore replaces the log by a received snapshot. The next Ready must return it, even if an earlier one is still being written
-// (snapshotInProgress). committed and applying become the snapshot's index, because the application gets the effect of these
-// entries from the snapshot. applied stays until the snapshot is durable. The last entry of the log is the snapshot's. There are
-// no unstable entries, and the pending writes are forgotten: they make no later entry durable.
+// restore replaces the log by a received snapshot, which is pending until it is durable.
 func (l *raftLog) restore(s *Snapshot) {
 	l.unstable = unstable{snapshot: s, offset: s.Metadata.Index + 1, inProgress: s.Metadata.Index}
 	l.committed = s.Metadata.Index
@@ -92,9 +90,12 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot processes the transport's report about a snapshot. Without the report, the leader would wait forever for a lost
-// snapshot. The report has an effect only on a leader, for a member to which a snapshot is pending
-// ([progress.probeAfterSnapshot]). SnapshotFinish means that the snapshot has arrived.
+// reportSnapshot ends a leader's wait for a snapshot to a member, and has no effect if there is no such wait. Without the
+// report, the leader would wait forever for a lost snapshot.
+//
+// The leader then probes, once a heartbeat is answered (probeSent): after the snapshot if that has arrived (SnapshotFinish),
+// and otherwise at the same compacted entry, which leads to another snapshot. Arrived is not installed, so the report proves
+// nothing about match.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {
 		return
@@ -106,9 +107,8 @@ func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	p.probeAfterSnapshot(status == SnapshotFinish)
 }
 
-// probeAfterSnapshot changes the state to probe. If the pending snapshot has arrived, the next append follows it
-// (pendingSnapshot). Otherwise next stays: that entry is compacted, which leads to another snapshot. The leader waits
-// for a response before it sends anything (probeSent).
+// probeAfterSnapshot changes the state to a probe that waits for a response. It follows the pending snapshot if that has
+// arrived.
 func (p *progress) probeAfterSnapshot(arrived bool) {
 	if arrived {
 		p.next = p.pendingSnapshot + 1

@@ -5,14 +5,15 @@ import "fmt"
 // Leadership transfer (dissertation §3.10). The leader stops accepting proposals, replicates its log to the target, and
 // tells it to campaign at once. If the target hasn't won after an election timeout, the leader aborts the transfer.
 
-// transferLeader handles a request to transfer leadership to a node. The first matching case applies:
+// transferLeader handles a request to transfer leadership to a node. Any node but the leader forwards it (MsgTransferLeader),
+// and returns ErrNoLeader if it knows no leader, or with Config.DisableForwarding.
 //
-//   - Another node is the leader: forward the request in a MsgTransferLeader with the target as Context. If no leader
-//     is known, or with Config.DisableForwarding, return ErrNoLeader.
-//   - The target is not a voter: return ErrBadTransfer and change nothing.
-//   - The target is the leader itself: abort the transfer in progress, if any (abortTransfer).
-//   - A transfer to the target is in progress: change nothing, not even its timeout.
-//   - Otherwise start a transfer (beginTransfer). It replaces a transfer to another node.
+// The target must be a voter; otherwise the error is ErrBadTransfer, and nothing changes. The last request counts (transferee),
+// and one for the leader itself ends the transfer (abortTransfer). Only a new target gets a new timeout (transferElapsed), or a
+// client that repeats its request would stop the writes for good.
+//
+// The transfer waits for nothing but the target's log. If that is complete, the target campaigns now (maybeSendTimeoutNow). If
+// not, an append to it is due now, because earlier ones may be lost (sendIfEmpty).
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -32,9 +33,7 @@ func (r *raft) transferLeader(to uint64) error {
 	return nil
 }
 
-// beginTransfer makes a voter the transferee, and starts the transfer's timeout (transferElapsed). If the target lacks
-// entries, an append to it is due at once, because earlier ones may be lost (progress.sendIfEmpty). Otherwise it may
-// campaign at once (maybeSendTimeoutNow).
+// beginTransfer makes a voter the transferee, with a new timeout, and sends it what it needs next.
 func (r *raft) beginTransfer(to uint64) {
 	r.leader.transferee = to
 	r.leader.transferElapsed = 0
@@ -49,10 +48,10 @@ func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
 }
 
-// maybeSendTimeoutNow tells the transferee to campaign (MsgTimeoutNow) when it has the leader's whole log. p is a
-// member whose match index has risen; members other than the transferee are ignored. The target doesn't wait for the leader's
-// lease to end, even if the message arrives after the transfer was aborted. So the lease is revoked for the rest of the
-// term (reads.leaseRevoked).
+// maybeSendTimeoutNow runs when a member's match index has risen. It tells the transferee to campaign (MsgTimeoutNow,
+// [raft.send]) once no voter can refuse it for its log. The message may arrive at any time, even after the transfer was
+// aborted, and the target doesn't wait for a lease to end. So the leader has none for the rest of its term
+// (reads.leaseRevoked).
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return
@@ -61,7 +60,8 @@ func (r *raft) maybeSendTimeoutNow(p *progress) {
 	r.send(Message{Type: MsgTimeoutNow, To: p.id})
 }
 
-// tickTransfer aborts a transfer that has lasted Config.ElectionTicks, so that the leader accepts proposals again.
+// tickTransfer runs at each tick of a leader. It aborts a transfer that has lasted Config.ElectionTicks, so that the leader
+// accepts proposals again.
 func (r *raft) tickTransfer() {
 	r.leader.transferElapsed++
 	if r.leader.transferElapsed >= r.cfg.ElectionTicks {
@@ -80,7 +80,7 @@ func (r *raft) maybeTransferAfterRemoval() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]
 		if p.match == r.log.last() && p.active && r.members.isVoter(p.id) {
-			r.beginTransfer(p.id)
+			_ = r.transferLeader(p.id) // a leader accepts any voter
 			return
 		}
 	}
@@ -99,16 +99,14 @@ func (r *raft) handleTimeoutNow(m *Message) {
 	r.maybeCampaignForTransfer()
 }
 
-// maybeCampaignForTransfer campaigns if the leader of the current term has asked this node to (timeoutNowTerm), and if
-// it is a follower and a voter. timeoutNowTerm is 0 until a leader asks; note that the term of a new node is 0 too. The campaign
-// skips the pre-vote and sets Force in the vote requests, because the other nodes stick to their leader. If the node
-// isn't promotable, because it has a committed configuration change to apply, it campaigns after applying the change: this function is
-// called again whenever entries have been applied.
+// maybeCampaignForTransfer campaigns with force if the leader of the current term has asked for it (timeoutNowTerm, which is 0
+// if none has), since the other nodes stick to that leader. Only a follower with a vote does so, and only when it is
+// [raft.promotable]. A node may have to apply a configuration change first, so this function also runs whenever entries have
+// been applied.
 func (r *raft) maybeCampaignForTransfer() {
 	called := r.timeoutNowTerm != 0 && r.timeoutNowTerm == r.term && r.role == StateFollower
 	if !called || !r.members.isVoter(r.id) || !r.promotable() {
 		return
 	}
-	r.becomeCandidate()
-	r.requestVotes(MsgVote, r.term, true)
+	r.campaign(true)
 }

@@ -79,14 +79,12 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 	return a, a.err
 }
 
-// byLease serves a read without the loop, or returns false, and then the loop serves it. All of this must hold:
+// byLease serves a read without the loop, if the newest view of its region (s.views) allows it: see replica.View for the steps.
+// The clock of leases is [RaftStore.now], and contextOf converts the request. The result is a [regionSnapshot] with the region
+// and the term of that view.
 //
-//   - the newest view of the region serves the request (replica.View.Serves) by the clock of leases, [RaftStore.now];
-//   - it takes the engine snapshot after that check, and afterwards the newest view is unchanged (replica.View.Unchanged).
-//     Otherwise it must close the engine snapshot.
-//
-// The result is a [regionSnapshot] with the region and the term of the view. byLease also returns false if the engine fails to
-// take a snapshot, or if the region has no view.
+// Otherwise, also if the region has no view or the engine fails, byLease returns false and leaves no engine snapshot open. The
+// loop then serves the read, or finds the right error.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

@@ -27,10 +27,15 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// Entries implements Log: it returns the first entry, and those after it that fit into maxBytes, as measured by sizeOf.
-// Cached entries, from cacheFrom on, need no read of the engine. If all are cached, the result is a slice of the cache, not a
-// copy. Entries never writes to the cache's array (G4).
-// Errors: those of regionWith and readEntries.
+// Entries implements Log. It returns the entry lo, whatever its size, and those after it as long as the total (sizeOf) is at
+// most maxBytes, without a gap. regionWith says whether the log has them.
+//
+// A healthy cluster needs only the newest entries, so cached ones (cacheFrom) cost no read of the engine, and no copy if all
+// are cached (limitSize). Nothing that was handed out may change later (G4): not the cache's array, and not the bytes of an
+// entry from the engine (entryKey, decodeEntry).
+//
+// Damage never becomes a shorter result. An entry that the engine lacks is corruptEntry(..., "is missing"); an error of the
+// engine, also of its iterator, is returned with the entry and the region in its text. Whatever the read opens, it closes.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {
@@ -82,11 +87,7 @@ func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	return entries[:n:n]
 }
 
-// readEntries returns the entries in [lo, hi) as the engine holds them, limited as in limitSize, and their total
-// size. The entries own their memory. The snapshot of the engine and the iterator are always closed.
-//
-// Errors: corruptEntry(..., "is missing") if an index has no entry; those of decodeEntry; and those of the engine,
-// including Iterator.Err, with the entry and the region in the text.
+// readEntries returns entries from lo on as the engine holds them, within hi and maxBytes, and their total size.
 func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft.Entry, size uint64, err error) {
 	snap, err := l.engine.Snapshot()
 	if err != nil {

@@ -19,16 +19,14 @@ type applier struct {
 	batch *engine.Batch // the current batch, without the applied position yet; nil before the first operation
 }
 
-// apply applies committed entries in order (applyEntry). Afterwards
+// apply applies committed entries in their order (applyEntry), and answers the proposals that each one decides (entryApplied).
+// Without entries it does nothing.
 //
-//   - the applied position is the position of the last entry, even if that entry changes nothing. inProgress.applied is its
-//     index, which Done reports to raft;
-//   - every batch holds, next to its operations, the position that it applies up to (R4), so a crash neither loses nor repeats an
-//     entry. There is a batch with the position even if no entry has an operation;
-//   - every proposal whose outcome is known has its answer (proposalQueue.entryApplied).
+// A crash must neither lose nor repeat an entry (R4). So r.applied follows each entry, also one that changes nothing, and every
+// batch of data ends with the position up to which it applies. batchFor does that for a batch that is full; the last one is
+// apply's to finish (finishBatch), even if it has no operation. Raft learns the last index from inProgress.applied.
 //
-// Without entries nothing changes. On an error, the remaining entries are not applied, and the store must stop. Errors:
-// ErrCorrupt if an entry can't be applied, which no correct leader proposes; those of the log.
+// An error of an entry is returned, and no later entry is applied: the store must stop.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil
@@ -48,19 +46,16 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry applies one entry. Its caller then advances the applied position and answers the proposer. What applyEntry does
-// depends on the entry:
+// applyEntry adds the effect of the entry after r.applied to the data. result is the answer for its proposer. Effect and result
+// must be the same on every replica (R1), so they depend on the log alone.
 //
-//   - a configuration change: applyConfChange;
-//   - without data: nothing. A new leader appends such an entry to open its term (Raft §8);
-//   - a command.Write: applyWrite;
-//   - a command.Split: applySplit;
-//   - a command.CompactLog: applyCompactLog;
-//   - any other command: applyAdmin.
+// A write (command.Decode) goes into the batch as a whole (batchFor, engine.Batch.Append), or not at all if the region has
+// changed so that it no longer fits. If it was proposed at another Version, its result is EpochNotMatchError with the current
+// region; otherwise it is that of checkBatch. ConfVer doesn't matter: it says who holds the region, not what is in it. An entry
+// without data only opens a term (Raft §8). Configuration changes and other commands belong to applyConfChange and applyAdmin.
 //
-// result is the answer for the proposer, and the same on every replica. err stops the store: ErrCorrupt if the entry does not
-// follow the applied position, or if its command does not decode (wrapping the error of command.Decode); the errors of
-// applyConfChange, applyCompactLog and applyAdmin.
+// err stops the store, because a replica that skipped an entry would differ from the others. An entry with another index, or
+// one that doesn't decode, is ErrCorrupt; the latter also wraps the reason.
 func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	switch {
 	case e.Index != a.applied.Index+1:
@@ -74,21 +69,19 @@ func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	switch c := c.(type) {
-	case command.Write:
-		return a.applyWrite(&c), nil
-	case command.Split:
-		return a.applySplit(&c), nil
-	case command.CompactLog:
-		return nil, a.applyCompactLog(&c, e.Index)
+	if write, ok := c.(command.Write); ok {
+		return a.applyWrite(&write), nil
 	}
 	return a.applyAdmin(c, e)
 }
 
-// applyAdmin applies a command of a merge or of a consistency check. result is the answer for the proposer. err comes from
-// applyCommitMerge, and stops the store.
+// applyAdmin applies a command that is not a write. result is the answer for the proposer, and err stops the store.
 func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err error) {
 	switch c := c.(type) {
+	case command.Split:
+		return a.applySplit(&c), nil
+	case command.CompactLog:
+		return nil, a.applyCompactLog(&c, e.Index)
 	case command.PrepareMerge:
 		return a.applyPrepareMerge(&c, raftlog.Position{Index: e.Index, Term: e.Term}), nil
 	case command.CommitMerge:
@@ -101,10 +94,7 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite adds the operations of a write to the current batch, without copying keys or values (engine.Batch.Append). A write
-// that no longer fits the region changes nothing, on any replica (R1), and the returned error is its result: EpochNotMatchError,
-// with the current region, if it was proposed at another Version; otherwise the error of checkBatch. ConfVer is not compared: it
-// says who holds the region, not what is in it.
+// applyWrite adds the operations of a write to the current batch, or returns why the write no longer fits the region.
 func (a *applier) applyWrite(c *command.Write) error {
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -67,14 +67,9 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies a command.CompactLog, the entry at index own: target becomes cmd.Index, and the log may be truncated up
-// to there (truncateLog). The command has no effect if
-//
-//   - cmd.Index is not after target, or not before own;
-//   - this log has another term at cmd.Index (TermOf).
-//
-// bytes stays proportional to the number of entries between target and the end of the log (LastIndex). Errors are those of the
-// log.
+// applyCompactLog applies a command.CompactLog, the entry at index own. The command only allows compaction: it raises target,
+// and bytes stays proportional to the number of entries after that. It changes nothing unless it names an entry of this log
+// (TermOf) that is after target and before own. Errors are those of the log.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= own {
@@ -90,12 +85,12 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	return nil
 }
 
-// tickCompaction proposes a command.CompactLog if this peer leads, logTooLong reports true, and compactionIndex returns an index.
-// The command carries that index and the term of its entry (TermOf).
+// tickCompaction lets a leader whose log is too long (logTooLong) propose a command.CompactLog for the entry at
+// compactionIndex, if there is one.
 //
-// At most one proposal is pending in a term: proposed is the index of the proposal's own entry, and the proposal is pending until
-// that entry is applied. A proposal from an earlier term may be lost and doesn't count, so every tick of a leader begins with
-// [compaction.enterTerm]. If raft drops the proposal, or TermOf fails, a later tick tries again.
+// Until a proposal is applied the log looks as long as before, so only one is pending at a time (proposed). One of an earlier
+// term may be lost, so every tick of a leader begins with [compaction.enterTerm]. If raft drops the proposal or the log can't
+// be read, a later tick tries again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {
@@ -129,14 +124,13 @@ func (r *Replica) logTooLong() bool {
 	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
 }
 
-// compactionIndex returns the index up to which the leader's log can be truncated: the largest applied index that every member
-// has, in its log (Match in [Replica.leaderStatus]) or in the snapshot that is being sent to it (Snapshot).
+// compactionIndex returns the highest applied index up to which the leader can compact its log without costing a member a
+// snapshot (leaderStatus). A member needs no entries that it has, or that the snapshot on its way to it covers. If the leader
+// knows neither, it hasn't heard from the member in this term, and assumes floor. The log doesn't wait for a member that lags
+// too far (lagsTooFar).
 //
-//   - If both are 0, the leader has not heard from the member in this term. The member then counts as having the log up to floor.
-//   - Members that lag too far (lagsTooFar) are ignored. They will get a snapshot.
-//
-// The result is 0 if it would free no entry, or less than an eighth of the entries between target and the end of the log: each
-// compaction costs an entry.
+// A compaction costs an entry. So the result is 0 if it would free less than an eighth of the entries between target and the
+// end of the log.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
@@ -178,10 +172,11 @@ func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog removes the entries up to the smaller of target and durable from the log (Batch.Compact in w.Log). truncated is the
-// position of the last removed entry, with its term (TermOf). If nothing can be removed, nothing changes.
+// truncateLog runs in each turn, and removes the entries that may go (Batch.Compact in w.Log; truncated): those that the leader
+// has allowed, and whose effect no crash can take from the data store (R6). If there are none, it writes nothing.
 //
-// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors are those of the log.
+// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors are those of the log
+// (TermOf).
 func (r *Replica) truncateLog(w *Work) error {
 	c := &r.compact
 	upTo := min(c.target, c.durable)

@@ -116,18 +116,15 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot decides about the snapshots received since the last turn (install.received, which is empty afterwards). taken is
-// the one that raft took, with the file name as Data; nil if it took none. The files of all others are in Work.Discards.
+// acceptSnapshot decides about the snapshots received since the last turn, and empties install.received. taken is the one that
+// raft took, with the file name as Data, or nil. The files of the others are discarded (Work.Discards).
 //
-// The turn's write to the log drops the region's log and records the position, the file and the encoded header of the taken
-// snapshot (Batch.Install, after ensureLogExists). Afterwards
+// From this turn's write to the log on, a restart must find the taken snapshot instead of the old log (Batch.Install with
+// snapshot.EncodeHeader, after ensureLogExists). The replica has the snapshot's region at once ([Replica.adopt]) but not its
+// data, so raft must apply nothing (PauseApply) until the installation, which starts in this turn (startPending, startInstall),
+// has ended. Proposals that the snapshot decides get their answers (snapshotAccepted).
 //
-//   - the proposals whose outcome the snapshot decides have their answers (proposalQueue.snapshotAccepted);
-//   - the snapshot is current, and the replica has its region and configuration, but not yet its position (Replica.adopt);
-//   - raft applies nothing until the data is installed (raft.PauseApply), and the installation starts in this turn (startPending,
-//     startInstall).
-//
-// Errors: those of snapshot.EncodeHeader.
+// Errors are those of the encoding.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil
@@ -164,12 +161,11 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall adds the installation of the current snapshot to Work.Installs if startPending is set, and clears that flag.
-// Install.Records is a batch of its own with the records that complete the installation: this peer with the snapshot's region
-// and configuration (PutRecord), and the snapshot's position as the applied one (PutApplied).
+// startInstall runs in each turn, and adds the current snapshot to Work.Installs once (startPending). Install.Records is a new
+// batch with what makes the data valid when it is complete: this peer with the snapshot's region and configuration (PutRecord),
+// and the snapshot's position as the applied one (PutApplied).
 //
-// The counter started, which views publish as Installs, grows by one: from now on, an engine snapshot may hold a mixture of old
-// and new data.
+// From now on an engine snapshot may mix old and new data. Readers notice that because install.started grows.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -183,11 +179,9 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed reports that the snapshot in a file is installed and durable in the data store. It returns false, and changes
-// nothing, if the peer is not installing that file.
-//
-// Otherwise the snapshot's position becomes the applied one, no snapshot is current, and raft applies entries again
-// (raft.PauseApply). The next turn clears the install record of the file (installed).
+// Installed reports that the snapshot in a file is installed and durable in the data store. The peer then continues from the
+// snapshot's position: no snapshot is current, raft applies entries again (PauseApply), and the next turn cleans up
+// (install.installed). If the peer is not installing that file, Installed changes nothing and returns false.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -212,12 +206,11 @@ func (r *Replica) clearInstalled(w *Work) {
 }
 
 // resumeInstall continues an installation after a restart. recorded is the install record in the log, or nil if there is none.
-// The applied position in the data store is the last thing that an installation writes:
 //
-//   - at the snapshot's position or after it, the snapshot is installed. It must not be installed again; only its record must be
-//     cleared (installed);
-//   - before it, the recorded snapshot is current (Replica.adopt), and the installation must start again (startPending). The
-//     raft node does not exist yet; start pauses it.
+// The record may outlive its installation, and to install again would undo later entries. The applied position, which an
+// installation writes last, tells the two cases apart. A finished installation only needs its cleanup (install.installed). An
+// unfinished one is current again ([Replica.adopt]) and starts over (startPending); the raft node doesn't exist yet, and will
+// start paused.
 //
 // Errors are those of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {

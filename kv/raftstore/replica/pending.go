@@ -31,13 +31,10 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 // push adds a new proposal.
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
-// entryApplied is called when the entry (index, term) was applied with the result err. It answers and removes these proposals:
-//
-//   - a proposal of an earlier term is lost, whatever its index: StaleCommandError. No entry of an earlier term can follow a
-//     committed entry of this term;
-//   - the proposal with this index and term is this entry: its answer is err, with the term.
-//
-// All others keep waiting: later indexes of this term, and proposals of later terms.
+// entryApplied answers (Work.answer) and removes the proposals whose outcome is known now that the entry (index, term) is
+// applied with the result err. The proposal of this very entry gets that result, with the term. No entry of an earlier term can
+// follow it in any committed log, so such proposals are lost, whatever their index: region.StaleCommandError. The others keep
+// waiting.
 func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	n := 0
 	for n < len(q.queue) && q.queue[n].term < term {
@@ -51,13 +48,10 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted is called when a snapshot replaces the log up to a position. It answers and removes these proposals:
-//
-//   - index and term are at most the snapshot's: the entry may be part of the snapshot, or may have been overwritten. The
-//     snapshot doesn't tell: UndeterminedError;
-//   - an earlier term and a later index: the proposal is lost, as in entryApplied: StaleCommandError.
-//
-// All others keep waiting.
+// snapshotAccepted answers and removes the proposals that no applied entry will decide, because a snapshot replaces the log up
+// to a position. A snapshot doesn't tell which entries it contains, so a proposal that may be one of them, by index and by
+// term, is a region.UndeterminedError. One that can no longer follow the snapshot's last entry is lost:
+// region.StaleCommandError. The others keep waiting.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {

@@ -8,13 +8,13 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds a Ready to the work of a turn, which may already hold the work of other peers. Afterwards
+// persist adds a Ready to the work of a turn, which may already hold that of other peers. When the work is carried out, every
+// promise of the Ready must be on disk before its message leaves (buildMessages), at the cost of a sync only if some Ready of
+// the turn needs one.
 //
-//   - Log has the snapshot (acceptSnapshot), the entries (appendEntries), and the hard state unless it is empty, in this order.
-//     If the log does not know the region, the region is created before its first write (ensureLogExists);
-//   - Durability is Synced if the Ready has MustSync. Otherwise it keeps its value: another peer may need the sync;
-//   - Immediate and Deferred have the Ready's messages (buildMessages);
-//   - each received snapshot is installed or discarded (acceptSnapshot), also if the Ready has none: raft may have refused one.
+// A large write is split, and a crash may keep only its beginning. So Work.Log gets the snapshot (acceptSnapshot), the entries
+// (appendEntries) and a changed hard state in this order. The hard state may be the region's first write (ensureLogExists).
+// acceptSnapshot also runs for a Ready without a snapshot, since raft may have refused one; its error is returned.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
 		return err

@@ -12,13 +12,13 @@ import (
 	"tinykv/raft"
 )
 
-// Propose proposes a batch to the region. If it returns neither done nor an error, the request with this id is answered by the
-// Work of a later turn. The caller must not change the batch afterwards.
+// Propose asks raft to replicate a batch as a command.Write, with the region's present epoch: the region may change before the
+// entry is applied. If Propose returns neither done nor an error, the request with this id waits for its entry
+// ([Replica.propose]), and the Work of a later turn answers it. The caller must not change the batch afterwards.
 //
-// An error is the answer, and the write will never take effect. See checkWrite and propose; engine.ErrTooLarge if the batch
-// exceeds an entry.
-//
-// An empty batch is checked and not proposed: done is true, and that is the answer.
+// An error is the answer, and promises that the write will never take effect: those of checkWrite and of propose, and
+// engine.ErrTooLarge if the command can't be encoded. An empty batch that passes the checks needs no entry: done is true, and
+// that is the answer.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
 		return err == nil, err
@@ -57,10 +57,10 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose handles err, which raft has returned for a proposal. If err is nil, the request with this id waits for the entry that
-// raft just appended to the end of this leader's log, identified by index and term. Otherwise the error is the answer: BusyError
-// if raft dropped the proposal (raft.ErrProposalDropped), because the client can retry once limits or a leadership transfer allow it;
-// other errors unchanged.
+// propose runs right after a proposal to raft, of any kind, and gets its result. If err is nil, the entry is the last one of
+// this leader's log, and the request with this id waits for it in r.proposals. Otherwise the returned error is the answer. A
+// proposal that raft dropped (raft.ErrProposalDropped) is a region.BusyError, because the client may try again; other errors
+// stay as they are.
 func (r *Replica) propose(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):

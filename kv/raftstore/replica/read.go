@@ -49,10 +49,12 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// requestReadIndex asks raft for one read index for all queued reads. They become a batch in requested, with a number that no
-// earlier batch had. Without queued reads nothing happens.
+// requestReadIndex runs in each turn, and asks raft for one read index for all queued reads, if there are any. They must not
+// share the request of earlier reads, whose round may have begun before they arrived, and no late answer may be mistaken for
+// theirs.
 //
-// If raft returns an error, this peer no longer leads. The reads stay queued, and handleRoleChange refuses them in the next turn.
+// If raft returns an error, this peer no longer leads. The reads stay queued, and handleRoleChange refuses them in the next
+// turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
@@ -66,8 +68,8 @@ func (r *Replica) requestReadIndex() {
 	q.queued = nil
 }
 
-// confirmReads moves the batches that raft has confirmed from requested to confirmed and sets their index. A ReadState without
-// a batch is ignored: its reads were refused or cancelled.
+// confirmReads takes raft's answers to requestReadIndex. Each confirms the batch of its number, and says which index that batch
+// has to wait for. An answer without a batch is ignored: its reads were refused or cancelled.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -84,9 +86,9 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the confirmed reads whose index is applied, oldest first, with leadTerm as the term. When the answers are
-// carried out, the data store holds what is applied, because Data precedes Answers in Work. The installation of a snapshot needs
-// no check here: the applied index doesn't rise until it has ended.
+// answerReads answers the confirmed reads whose index is applied (Work.answerRead, with leadTerm), oldest first. They no longer
+// count as pending. The data store will hold what is applied, because Data precedes Answers in Work. The installation of a
+// snapshot needs no check here: the applied index doesn't rise until it has ended.
 func (r *Replica) answerReads(w *Work) {
 	q := &r.reads
 	n := 0

@@ -76,13 +76,13 @@ func (t *OutgoingSnapshots) Release() {
 	t.live = nil
 }
 
-// makeSnapshot implements raft's Storage.Snapshot. It reads Index, Term and ConfState from a new engine snapshot of the data
-// store (readState); the replica's own fields may be ahead of that snapshot. The engine snapshot stays open in cfg.Outgoing,
-// together with the region's record (OutgoingSnapshots.add). Data is its id there (8 bytes, big endian). No client data is read here.
+// makeSnapshot implements raft's Storage.Snapshot. The metadata must describe exactly the data that will be sent, and the
+// replica's own fields may be a turn ahead of the data store. So both come from one new engine snapshot (readState). That stays
+// open in cfg.Outgoing (OutgoingSnapshots.add), and Data is its id there: 8 bytes, big endian. No client data is read here.
 //
-// Errors: raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no complete
-// data, because it waits for its first snapshot, installs one, or was removed; ErrCorrupt and those of the data store. No engine
-// snapshot stays open after an error.
+// The error is raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no
+// complete data: it waits for its first snapshot, installs one, or was removed. Other errors are those of readState and the
+// data store. No engine snapshot stays open after an error.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	tickets := r.cfg.Outgoing
 	if len(tickets.live) >= tickets.limit || r.installing() || !r.Initialized() || r.removed != nil {

@@ -10,10 +10,11 @@ import (
 	"tinykv/raft"
 )
 
-// publish adds the present view ([Replica.view]) to Work.Views if it differs from r.published (sameView). In either case r.next
-// is the present view afterwards. Only Done changes r.published.
+// publish ends a turn by telling readers the present view ([Replica.view]), which becomes r.next; only Done changes
+// r.published. The view goes to Work.Views only if readers would see a difference (sameView).
 //
-// If the lease has become shorter or is gone, the published lease is revoked (RevokeLease).
+// Views follow the messages of the turn, and a message may let another peer lead. So a lease that has become shorter, or is
+// gone, must also be revoked before them (RevokeLease).
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
 	if r.next.LeaseUntil < r.published.LeaseUntil {
@@ -59,16 +60,12 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers may serve reads from the data store without asking this peer; 0 if they must
-// ask. There is no lease
+// leaseUntil returns the time until which readers may use the data store without asking this peer, or 0 if they must ask.
 //
-//   - if raft has none (raft.LeaseTicks returns 0);
-//   - until an entry of the leader's own term is applied. Only then does the data store hold everything that earlier leaders have
-//     acknowledged;
-//   - if the peer was removed, or is installing a snapshot.
-//
-// The lease starts at tickedAt, the time at which the last tick was due, and lasts LeaseTicks times Config.TickInterval. A tick
-// may have been processed late, but the promise of the quorum started on time.
+// No other peer can lead for raft's LeaseTicks, each of Config.TickInterval. They count from the time at which the last tick
+// was due (tickedAt): it may have been processed late, but the promise of the quorum began on time. The data store must also
+// hold all that earlier leaders have acknowledged, which is certain once an entry of this term is applied. A removed peer has
+// no lease.
 func (r *Replica) leaseUntil() time.Duration {
 	ticks := r.node.LeaseTicks()
 	if ticks == 0 || r.applied.Term != r.node.Term() || r.removed != nil {

@@ -48,8 +48,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // Apart from the records they change nothing else.
 //
 // The first batch starts by deleting the region's range in these column families. Each batch has as many pairs as fit
-// into in.limit (Installer.fillBatch takes them from in.rest, which openPairs makes from a chunk). The last one ends with the
-// records, which may exceed that limit. It is returned only after the whole file was verified (Installer.begin, Installer.read).
+// into in.limit (engine.OpOverhead), and is never empty; what is left of a chunk (openPairs) waits in in.rest. The records make the data
+// valid, so they end the last batch, even beyond the limit, and only after the whole file was verified (Installer.begin, Installer.read).
 //
 // After io.EOF the caller makes everything durable with an empty engine.Synced batch. After a crash the installation
 // starts again with a new Installer, unless the data store contains the records: then it was complete.

@@ -30,12 +30,11 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync appends a SyncData effect to list if no sync is running and one is needed: peers are waiting, or the store
-// itself needs one (changesNeedSync). The sync gets the next token and is counted in stats.DataSyncs.
+// startDataSync appends a SyncData effect with the next token to list, if peers are waiting or the store itself needs a sync
+// (changesNeedSync), and none is running. It counts it in stats.DataSyncs.
 //
-// The effect follows the data writes of this turn, so the sync covers what is applied now. Each waiting peer is covered up to
-// the index that NeedsDataSync returns. No peer is waiting afterwards. Entries applied
-// while the sync runs are not covered.
+// The one sync serves all waiting peers. It follows the data writes of this turn, so it covers what each has applied now
+// (NeedsDataSync), and nothing that is applied while it runs.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {
@@ -58,11 +57,9 @@ func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.w
 // changesNeedSync reports whether a sync must start for a destroyed peer, or for a change of a range that delays a snapshot.
 func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
-// dataSynced handles the end of a sync. A token other than the running sync's is ignored. Otherwise
-//
-//   - every covered peer knows what is durable (Replica.DataSynced), and its syncWanted is cleared, so that its next turn can
-//     request another sync. It is queued (enqueue), so that the next turn truncates its log;
-//   - no sync is running.
+// dataSynced ends the running sync; another token is ignored. Each covered peer learns what has become durable
+// (Replica.DataSynced), and gets a turn in which to truncate its log ([Store.enqueue]). From then on it may wait for another
+// sync (syncWanted).
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
 	if token != q.token {

@@ -202,18 +202,13 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	return list
 }
 
-// effects turns work into effects, in the order of the fields of replica.Work:
+// effects turns the work of all regions into the effects that the driver carries out, one after the other. The store may crash
+// between any two, so their order is what keeps its promises: it is that of the fields of replica.Work, which say why. Views
+// become Publish, messages Send ([Store.send]), the log one WriteLog, each batch of data a WriteData, and answers an Answer.
+// The effects of [Store.background] come last.
 //
-//	Publish    Revoked
-//	Send       Immediate ([Store.send])
-//	WriteLog   Log with its Durability, once for all regions; counted (countLogWrite)
-//	Send       Deferred ([Store.send])
-//	WriteData  one for each batch of Data; counted in stats.DataWrites
-//	Answer     Answers
-//	Publish    Views
-//	           background work ([Store.background])
-//
-// Empty effects are left out. In particular there is no WriteLog for an empty Log, whatever its Durability.
+// An effect without content is left out; an empty log isn't written even if it is to be synced. Writes are counted
+// (countLogWrite, stats.DataWrites).
 func (s *Store) effects(w *replica.Work) []Effect {
 	var list []Effect
 	if len(w.Revoked) > 0 {

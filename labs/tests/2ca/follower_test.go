@@ -293,6 +293,11 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 				n.LastIndex())
 		}
 	}
+	c.Logf("node 1 receives a valid snapshot from node 2")
+	err := n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 7, Snapshot: snapshotAt(3, 1, voters(1, 2))})
+	if err != nil || n.LastIndex() != 3 {
+		c.Brokenf("it takes this one: its log ends at 3", "log up to %d, error %v", n.LastIndex(), err)
+	}
 }
 
 func TestSnapshotMakesCandidateFollower(t *testing.T) {
