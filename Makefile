@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -80,6 +80,9 @@ soak: labs ## run a stage with thousands of seeds: make soak STAGE=2aa | SEEDS=1
 
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
+
+hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
+	@$(LABS) hunt $(STAGE) $(if $(SEED),--seed $(SEED)) $(if $(ANSWER),--answer)
 
 ## Checks of the code
 
@@ -163,7 +166,7 @@ chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
 
 proof: labs ## graded tests must fail on stubs and pass on the reference | STAGE=1a
 	@$(LABS) proof $(STAGE)
-	$(if $(STAGE),,$(GO) test -count=1 -run '^TestPagesFit' ./labs/internal/book)
+	$(if $(STAGE),,$(GO) test -count=1 -run '^Test(PagesFit|HuntFrom)' ./labs/internal/book ./labs)
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)

@@ -206,7 +206,7 @@ var stages = []Stage{
 			{Name: "TestAppendBelowCommitIsAcknowledged", Points: 2},
 			{Name: "TestAppendBeforeCompactedEntriesIsAcknowledged", Points: 1},
 			{Name: "TestCommittedEntriesAreNotReplaced", Points: 2},
-			{Name: "TestCommitBeyondLogPanics", Points: 1},
+			{Name: "TestCommitBeyondLog", Points: 1},
 			{Name: "TestRejectedAppendCommitsNothing", Points: 2},
 			{Name: "TestRejectionCarriesHint", Points: 3},
 			{Name: "TestRejectionRepeatsRound", Points: 1},

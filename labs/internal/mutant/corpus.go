@@ -3,12 +3,8 @@
 package mutant
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 
 	"github.com/BurntSushi/toml"
@@ -47,16 +43,19 @@ var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
 // Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check that the edits fit the reference.
 func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
-	name := path.Join(kind.dir, stage.ID+".toml")
-	data, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(name)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	files, err := overlay.ReadFiles(root, []string{kind.file(stage)})
 	if err != nil {
 		return nil, fmt.Errorf("read the corpus: %w", err)
 	}
+	return parseCorpus(files, kind, stage)
+}
+
+func (k Kind) file(stage course.Stage) string { return path.Join(k.dir, stage.ID+".toml") }
+
+func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, error) {
+	name := kind.file(stage)
 	var corpus map[string][]Entry
-	meta, err := toml.Decode(string(data), &corpus)
+	meta, err := toml.Decode(string(tree[name]), &corpus)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}

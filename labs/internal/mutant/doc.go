@@ -23,6 +23,8 @@
 // Mechanical generates mutants: each function of a stage with one condition, operator or statement changed. WrappedErrors generates a
 // variant.
 //
+// Huntable selects the mutants that labs hunt plants for a learner to find.
+//
 // The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug out, and names a test that searches
 // with generated faults (Bug).
 //

@@ -136,7 +136,14 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 const figureTolerance = 0.03
 
 // checkGreen runs the stage's tests on the reference, and checks that it measures the figures that the budgets state for it.
+// In a whole proof it leaves a stage without budgets to checkCommands, if the handout has the same tests run there.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
+	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
+	if p.Only == nil && !s.IsOptimization() && slices.ContainsFunc(blocks, func(b block) bool {
+		return b.info == "sh done" && b.text == "make project"+s.ID+"\n"
+	}) {
+		return nil, nil
+	}
 	return p.runTests(ctx, nil, s, func(t grade.TestResult) string {
 		for _, f := range t.Figures {
 			if math.Abs(f.Measured-f.Reference) > figureTolerance*f.Reference || f.Measured < f.Limit {

@@ -217,13 +217,14 @@ func TestRejectionCarriesHint(t *testing.T) {
 	}
 }
 
-// An index beyond the end of the log can't be committed.
-func TestCommitBeyondLogPanics(t *testing.T) {
+// An index beyond the end of the log can't be committed. A heartbeat that names one is ignored; a caller that does has a bug.
+func TestCommitBeyondLog(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
-	c.Logf("node 1: CommitTo(3), CommitTo(4)")
-	n.CommitTo(3)
+	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 3})
+	n.Receive(raft.Message{Type: raft.MsgHeartbeat, From: 2, Term: 1, Commit: 4})
 	committed(n, 3)
+	c.Logf("node 1: CommitTo(4)")
 	if raftharness.Panics(func() { n.CommitTo(4) }) == nil {
 		c.Broken("a panic: the log ends at entry 3", n.Describe())
 	}

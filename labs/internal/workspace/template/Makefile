@@ -12,7 +12,7 @@ export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql unit debug test status read book watch study soak replay hint outline solution catchup update labs FORCE
+.PHONY: help play sql unit debug test status read book watch study soak replay hunt hint outline solution catchup update labs FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
@@ -81,6 +81,9 @@ soak: labs ## run thousands of seeds: make soak STAGE=2aa | SEEDS=10000 MINUTES=
 
 replay: labs ## replay and explain a failed run: make replay FILE=...
 	@$(LABS) replay $(if $(FILE),'$(FILE)')
+
+hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | SEED=1 ANSWER=1
+	@$(LABS) hunt $(STAGE) $(if $(SEED),--seed $(SEED)) $(if $(ANSWER),--answer)
 
 # Some systems have a NAME in the environment.
 study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'

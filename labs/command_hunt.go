@@ -1,0 +1,259 @@
+// labs hunt: find a mistake from a failing run.
+
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/jsonfile"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
+)
+
+func init() { register(huntCommand()) }
+
+// huntFile is the record of a hunt, in its scratch copy.
+const huntFile = ".labs/hunt.json"
+
+// huntTries is how many mistakes are tried for one that a seeded test finds. The name of any other test says much about the mistake.
+const huntTries = 5
+
+// hunt is a search for a mistake in a scratch copy.
+type hunt struct {
+	Stage   string `json:"stage"`
+	Test    string `json:"test"`    // of the failing run
+	Mistake string `json:"mistake"` // a hash of the mutant's name
+
+	scratch *workspace.Tree
+	stage   course.Stage
+}
+
+func hashOf(e mutant.Entry) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(e.Name))) }
+
+func huntCommand() *cobra.Command {
+	var answer bool
+	var seed uint64
+	command := &cobra.Command{
+		Use:   "hunt [STAGE]",
+		Short: "Find and repair a mistake in the reference, from a failing run",
+		Long: `Plant a mistake in the reference's code of a stage that you have finished, and show one run that fails. The code is in a scratch
+copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched. A new hunt replaces that copy. A project (2) selects one of
+its finished stages.
+
+Without a STAGE the command checks your repair, or begins a hunt in any finished stage if there is none. The exit status is 1 while a
+test fails after your repair.`,
+		Example: "  labs hunt 2ab\n  labs hunt\n  labs hunt --answer",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			here, stages, err := treeAndStages(args)
+			if err != nil {
+				return err
+			}
+			h, err := findHunt(here)
+			switch out := cmd.OutOrStdout(); {
+			case err != nil:
+				return err
+			case answer && (h == nil || len(args) > 0):
+				return errors.New("only a hunt that has begun has an answer: run labs hunt STAGE first, and then labs hunt --answer")
+			case answer:
+				return h.printAnswer(out)
+			case h != nil && len(args) == 0:
+				return h.check(cmd.Context(), out)
+			case h != nil && h.scratch.Root == here.Root:
+				return errors.New("a new hunt replaces this copy: begin it in your workspace, after cd ../..")
+			}
+			if seed == 0 {
+				seed = 1 + rand.Uint64N(9999)
+			}
+			return beginHunt(cmd.Context(), cmd.OutOrStdout(), here, stages, seed)
+		},
+	}
+	command.Flags().BoolVar(&answer, "answer", false, "give up, and show the mistake")
+	command.Flags().Uint64Var(&seed, "seed", 0, "the same seed and stage give the same mistake")
+	return command
+}
+
+// findHunt returns the hunt whose scratch copy is this tree or belongs to it, or nil.
+func findHunt(here *workspace.Tree) (*hunt, error) {
+	for _, root := range []string{here.Root, filepath.Join(here.Root, workspace.ScratchDir)} {
+		var h hunt
+		found, err := jsonfile.Read(filepath.Join(root, huntFile), &h)
+		if err != nil {
+			return nil, fmt.Errorf("%w: remove %s, and begin a new hunt", err, root)
+		}
+		if found {
+			h.stage, _ = course.ByID(h.Stage)
+			h.scratch, err = workspace.Find(root)
+			return &h, err
+		}
+	}
+	return nil, nil
+}
+
+func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages []course.Stage, seed uint64) error {
+	last, err := report.ReadLast(here.Root)
+	if err != nil {
+		return err
+	}
+	given := givenStages(here)
+	finished := slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return here.Learner && !given[s.ID] && !last.Passed(s) })
+	if len(finished) == 0 {
+		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s", stages[0].ID)
+	}
+	random := rand.New(rand.NewPCG(seed, 0))
+	h := &hunt{stage: finished[random.IntN(len(finished))]}
+	reference, err := here.Reference()
+	if err != nil {
+		return err
+	}
+	mistakes, err := mutant.Huntable(reference, h.stage)
+	if err != nil {
+		return err
+	}
+	random.Shuffle(len(mistakes), func(i, j int) { mistakes[i], mistakes[j] = mistakes[j], mistakes[i] })
+	mistakes = mistakes[:min(len(mistakes), huntTries)]
+	fmt.Fprintf(out, "Planting a mistake in stage %s (seed %d), and looking for a run that fails ...\n", h.stage.ID, seed)
+	if h.scratch, err = here.Scratch(h.stage); err != nil {
+		return err
+	}
+	for i, e := range mistakes {
+		files, err := mutant.Plant(reference, h.stage, e)
+		if err == nil {
+			err = files.WriteTo(h.scratch.Root)
+		}
+		if err != nil {
+			return fmt.Errorf("plant a mistake: %w", err)
+		}
+		failed, err := h.firstFailure(ctx, huntOrder(h.stage, i == len(mistakes)-1))
+		if err != nil {
+			return err
+		}
+		if failed == nil {
+			continue
+		}
+		h.Stage, h.Test, h.Mistake = h.stage.ID, failed.Test, hashOf(e)
+		if err := firstError(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h), h.scratch.Commit(ctx)); err != nil {
+			return err
+		}
+		h.printRun(out, failed)
+		return nil
+	}
+	return fmt.Errorf("no test of stage %s fails for its mistakes: try another stage", h.stage.ID)
+}
+
+// huntOrder returns the tests that say least about a mistake first: runs of whole clusters, and then the other seeded tests. The rest
+// follow if all is set, or if there is no seeded test.
+func huntOrder(s course.Stage, all bool) []course.Test {
+	var runs, generated, rest []course.Test
+	for _, t := range s.Tests {
+		switch {
+		case !t.Seeded:
+			rest = append(rest, t)
+		case strings.HasPrefix(t.Name, "TestGenerated"):
+			generated = append(generated, t)
+		default:
+			runs = append(runs, t)
+		}
+	}
+	if !all && len(rest) < len(s.Tests) {
+		rest = nil
+	}
+	return slices.Concat(runs, generated, rest)
+}
+
+// firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns nil if all pass.
+func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.TestResult, error) {
+	opts, err := withReference(h.scratch, []course.Stage{h.stage}, grade.Options{TraceDir: traceDir})
+	if err != nil {
+		return nil, err
+	}
+	tests, buildErr, err := grade.Build(ctx, opts, h.stage)
+	if err != nil || ctx.Err() != nil {
+		return nil, firstError(ctx.Err(), err)
+	}
+	if buildErr != "" {
+		return nil, fmt.Errorf("the code in %s does not compile:\n%s", workspace.ScratchDir, buildErr)
+	}
+	defer tests.Close()
+	for _, t := range order {
+		switch result := tests.Run(ctx, t); result.Outcome {
+		case grade.Passed:
+		case grade.NotRun:
+			return nil, firstError(ctx.Err(), errors.New(result.Message))
+		default:
+			return &result, nil
+		}
+	}
+	return nil, nil
+}
+
+func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
+	replay := failed.Replay
+	if i := slices.IndexFunc(failed.Traces, func(name string) bool { return strings.HasSuffix(name, ".trace") }); i >= 0 {
+		replay = "make replay FILE=" + failed.Traces[i]
+	}
+	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n\nThe mistake is in %s of the scratch copy.\n\n", h.Stage, failed.Test, failed.Outcome,
+		strings.TrimSpace(failed.Message), strings.Join(h.stage.Files(), " or "))
+	fmt.Fprintf(out, "  go there           cd %s\n", h.scratch.Root)
+	fmt.Fprintf(out, "  replay the run     %s\n", replay)
+	fmt.Fprintf(out, "  check your repair  make hunt\n")
+	fmt.Fprintf(out, "  a hint             make project%s\n", h.Stage)
+	fmt.Fprintf(out, "  give up            make hunt ANSWER=1\n")
+}
+
+// check runs the failing test again, and then all others: a repair must not only hide the mistake from one run.
+func (h *hunt) check(ctx context.Context, out io.Writer) error {
+	fmt.Fprintf(out, "Checking your repair of stage %s ...\n", h.Stage)
+	order := huntOrder(h.stage, true)
+	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == h.Test }); i > 0 {
+		order[0], order[i] = order[i], order[0]
+	}
+	failed, err := h.firstFailure(ctx, order)
+	if err != nil {
+		return err
+	}
+	if failed == nil {
+		fmt.Fprintf(out, "Repaired: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n", h.Stage, h.Stage)
+		return h.printAnswer(out)
+	}
+	if failed.Test != h.Test {
+		fmt.Fprintf(out, "%s passes now, but another test fails.\n", h.Test)
+	}
+	h.printRun(out, failed)
+	return errSilent
+}
+
+func (h *hunt) printAnswer(out io.Writer) error {
+	reference, err := h.scratch.Reference()
+	if err != nil {
+		return err
+	}
+	mistakes, err := mutant.Huntable(reference, h.stage)
+	i := slices.IndexFunc(mistakes, func(e mutant.Entry) bool { return hashOf(e) == h.Mistake })
+	if i < 0 {
+		return firstError(err, fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile))
+	}
+	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
+	for _, edit := range mistakes[i].Edits {
+		fmt.Fprintf(out, "\nThe repair in %s:\n", edit.File)
+		for _, side := range [][2]string{{"-", edit.New}, {"+", edit.Old}} {
+			for line := range strings.Lines(side[1]) {
+				fmt.Fprintln(out, side[0], strings.TrimSuffix(line, "\n"))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/workspace"
+)
+
+func TestEachStageHasMistakesToHunt(t *testing.T) {
+	here, err := workspace.Find(".")
+	require.NoError(t, err)
+	reference, err := here.Reference()
+	require.NoError(t, err)
+	for _, s := range course.Stages() {
+		mistakes, err := mutant.Huntable(reference, s)
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, len(mistakes), huntTries, s.ID)
+		for _, e := range mistakes {
+			for _, edit := range e.Edits {
+				assert.NotRegexp(t, `if false|false &&|true \|\|`, edit.New, "%s gives itself away", e.Name)
+			}
+		}
+	}
+}
+
+func TestHuntFromFailingRunToRepair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds and runs a stage three times: make proof")
+	}
+	dir := filepath.Join(t.TempDir(), "my-tinykv")
+	out, err := typed(t, startCommand(), "", "--dir", dir, "--from", "2ab")
+	require.NoError(t, err, out)
+	t.Chdir(dir)
+	stage, _ := course.ByID("2ab")
+	_, err = typed(t, huntCommand(), "", "--answer")
+	assert.ErrorContains(t, err, "only a hunt that has begun")
+	_, err = typed(t, huntCommand(), "", stage.ID)
+	assert.ErrorContains(t, err, "finish the stage first")
+
+	markComplete(t, stage)
+	run, err := typed(t, huntCommand(), "", stage.ID, "--seed", "1")
+	require.NoError(t, err, run)
+	t.Log(run)
+	assert.Contains(t, run, "replay the run")
+	assert.Empty(t, git(t, "status", "--porcelain"), "the workspace is not touched")
+	assert.Contains(t, readFile(t, workspace.ScratchDir+"/raft/ready.go"), "2ac: RawNode.Ready is not implemented", "later stages stay secret")
+
+	t.Chdir(workspace.ScratchDir)
+	assert.Empty(t, git(t, "status", "--porcelain"), "git diff doesn't show the mistake")
+	assert.Equal(t, "1\n", git(t, "rev-list", "--count", "HEAD"))
+	out, err = typed(t, huntCommand(), "")
+	require.ErrorIs(t, err, errSilent, out)
+	assert.NotContains(t, run+out, "The mistake:")
+	answer, err := typed(t, huntCommand(), "", "--answer")
+	require.NoError(t, err)
+	t.Log(answer)
+
+	out, err = typed(t, solutionCommand(), "", "--yes", stage.ID)
+	require.NoError(t, err, out)
+	out, err = typed(t, huntCommand(), "")
+	require.NoError(t, err, out)
+	assert.Contains(t, out, "Repaired")
+	assert.Contains(t, out, answer)
+}
+
+func git(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "git", args...).CombinedOutput()
+	require.NoError(t, err, string(out))
+	return string(out)
+}

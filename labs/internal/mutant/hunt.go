@@ -1,0 +1,41 @@
+// The mutants that a learner can search for.
+
+package mutant
+
+import (
+	"go/format"
+	"regexp"
+	"slices"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// telltale matches code that only the author of a mutant writes: constant conditions, uses that silence the compiler, and comments.
+var telltale = regexp.MustCompile(`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
+
+// Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them, they are in the stage's own files, and
+// their text doesn't give them away.
+func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
+	entries, err := parseCorpus(reference, Mutants, s)
+	return slices.DeleteFunc(entries, func(e Entry) bool {
+		return e.Survives != "" || slices.ContainsFunc(e.Edits, func(edit overlay.Edit) bool {
+			return !slices.Contains(s.Files(), edit.File) ||
+				len(telltale.FindAllString(edit.New, -1)) > len(telltale.FindAllString(edit.Old, -1))
+		})
+	}), err
+}
+
+// Plant returns the files of the stage with the mutant's edits, formatted like the rest.
+func Plant(reference overlay.Files, s course.Stage, e Entry) (overlay.Files, error) {
+	files, err := overlay.Apply(reference, e.Edits)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range s.Files() {
+		if files[name], err = format.Source(files.Over(reference)[name]); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}

@@ -1,0 +1,41 @@
+// A scratch copy of the reference, in which labs hunt plants a mistake.
+
+package workspace
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"tinykv/labs/course"
+)
+
+// ScratchDir is where a tree has its scratch copy. Git and the go command ignore it there.
+const ScratchDir = ".labs/hunt"
+
+// Scratch replaces the scratch copy by a new workspace that begins at the stage. The caller writes the stage's files, and then calls
+// Commit. Later stages are stubs, so the copy doesn't show their solutions.
+func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
+	reference, err := t.Reference()
+	if err != nil {
+		return nil, err
+	}
+	files, err := Files(reference, t.stages, s.ID)
+	if err != nil {
+		return nil, err
+	}
+	root := filepath.Join(t.Root, filepath.FromSlash(ScratchDir))
+	if err := os.RemoveAll(root); err != nil {
+		return nil, fmt.Errorf("remove the last scratch copy: %w", err)
+	}
+	if err := files.WriteTo(root); err != nil {
+		return nil, fmt.Errorf("write a scratch copy: %w", err)
+	}
+	return &Tree{Root: root, Learner: true, From: s.ID, stages: t.stages, reference: reference}, nil
+}
+
+// Commit makes the present files of a scratch copy its first commit, so that git diff shows later changes only.
+func (t *Tree) Commit(ctx context.Context) error {
+	return commit(ctx, t.Root, t.From, func(string, ...any) {})
+}
