@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -51,6 +52,9 @@ func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 }
 
 func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for two heartbeats")
+	}
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
 	files, err := security.Generate(dir, "127.0.0.1")
@@ -59,18 +63,28 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), flags...)...).AwaitReady(step(t))
 	require.NoError(t, err)
 
+	tls, err := files.Load()
+	require.NoError(t, err)
+	get := func(url string) string {
+		res, err := (&http.Client{Transport: tls.Transport()}).Get("https://" + url)
+		require.NoError(t, err)
+		defer res.Body.Close()
+		text, err := io.ReadAll(res.Body)
+		require.NoError(t, err)
+		return string(text)
+	}
+	awaitHealth := func(want string) {
+		for _, addr := range []string{ready["status"], ready["scheduler"]} {
+			require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Regexp(c, want, get(addr+"/healthz")) }, stepLimit, 100*time.Millisecond)
+		}
+	}
+	assert.Contains(t, get(ready["status"]+"/metrics"), "tinykv_certificate_expiry_timestamp_seconds ")
+
 	require.NoError(t, os.RemoveAll(dir))
+	awaitHealth("keeps its old certificate")
 	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
 	require.NoError(t, err)
 	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})...)
 	assert.Zero(t, awaitExit(t, shell), shell.Log())
-
-	tls, err := files.Load()
-	require.NoError(t, err)
-	res, err := (&http.Client{Transport: tls.Transport()}).Get("https://" + ready["status"] + "/metrics")
-	require.NoError(t, err)
-	defer res.Body.Close()
-	metrics, err := io.ReadAll(res.Body)
-	require.NoError(t, err)
-	assert.Contains(t, string(metrics), "tinykv_certificate_expiry_timestamp_seconds ")
+	awaitHealth("^ok")
 }

@@ -186,7 +186,6 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		}
 	}
 	prometheus.MustRegister(o.TLS.Metrics()...) // /metrics has the default registry
-	go o.TLS.Watch(ctx, o.Logger)
 	n, err := node.Start(ctx, o.Config)
 	if err != nil {
 		return err

@@ -279,7 +279,7 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	p = launch(t, args...)
 	const remedy = "etcdctl alarm disarm"
 	require.Eventually(t, func() bool { return strings.Contains(p.Log(), remedy) }, time.Minute, 10*time.Millisecond, "the log has no remedy")
-	res, err := http.Get(url + "/pd/api/v1/health")
+	res, err := http.Get(url + "/healthz")
 	require.NoError(t, err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)

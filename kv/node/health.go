@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -35,6 +36,8 @@ type check func() *client.Problem
 
 // selfHealth is what a store knows of its own health.
 type selfHealth struct {
+	certificate atomic.Pointer[client.Problem] // from the last probe
+
 	mu        sync.Mutex // guards all below
 	checks    []check
 	own       client.Health // from the checks
@@ -73,10 +76,12 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 		What: "it refuses connections, to keep file descriptors for its files", Remedy: "close connections, or raise the limit (ulimit -n)"}))
 	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: "overloaded",
 		What: "it refuses requests: too many are in progress, or their responses are too large", Remedy: "clients retry; add stores if it lasts"}))
+	n.addCheck(n.self.certificate.Load)
 	n.measureDisk() // for the first heartbeat
 	n.goUntilClosed(func(ctx context.Context) {
 		for every(ctx, probeInterval) {
 			n.probeDisk()
+			n.probeCertificate()
 		}
 	})
 	n.goUntilClosed(func(ctx context.Context) {
@@ -92,8 +97,8 @@ func (n *Node) runChecks() {
 	n.self.update(func(h *selfHealth) { checks = h.checks })
 	for _, c := range checks {
 		if p := c(); p != nil {
-			p.Store = n.StoreID()
 			found = append(found, *p)
+			found[len(found)-1].Store = n.StoreID()
 		}
 	}
 	n.self.update(func(h *selfHealth) { earlier, h.own = h.own, found })
@@ -136,6 +141,14 @@ func (n *Node) measureDisk() {
 		used += size
 	}
 	n.self.update(func(h *selfHealth) { h.disk.capacity, h.disk.available, h.disk.used = capacity, available, used })
+}
+
+func (n *Node) probeCertificate() {
+	var problem *client.Problem
+	if what, remedy, critical := n.cfg.TLS.Check(); what != "" {
+		problem = &client.Problem{Kind: "certificate", Critical: critical, What: what, Remedy: remedy}
+	}
+	n.self.certificate.Store(problem)
 }
 
 func (n *Node) checkDisk(s storage) *client.Problem {

@@ -337,7 +337,6 @@ func (n *Node) serve(s storage, p ports) {
 	})
 	n.serveStatus(p.status, page)
 	n.registry.MustRegister(n.cfg.TLS.Metrics()...)
-	n.goUntilClosed(func(ctx context.Context) { n.cfg.TLS.Watch(ctx, n.cfg.Logger) })
 	if n.membership.api == client.TxnAPI {
 		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,8 +32,11 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 	if _, known := a.otherLeader(r); known {
 		return nil, err
 	}
-	return slices.Insert(health, 0, cluster.Problem{Kind: "no-scheduler", Critical: true, What: "no scheduler leads",
-		Remedy: "start a majority of the schedulers, and look at their logs"}), nil
+	remedy := "start a majority of the schedulers, and look at their logs"
+	if _, err := a.getMembers(r); err != nil {
+		remedy = strings.TrimPrefix(err.Error(), "no scheduler leads: ") // it ends with what to do, for example about an alarm of etcd
+	}
+	return slices.Insert(health, 0, cluster.Problem{Kind: "no-scheduler", Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
 }
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }

@@ -72,6 +72,15 @@ func (c *Config) checkURLs() error {
 	return c.TLS.CheckScheme(all...)
 }
 
+// checkCertificate is a server.Check.
+func (c *Config) checkCertificate(context.Context) cluster.Health {
+	what, remedy, critical := c.TLS.Check()
+	if what == "" {
+		return nil
+	}
+	return cluster.Health{{Kind: "certificate", Critical: critical, Scheduler: c.Name, What: what, Remedy: remedy}}
+}
+
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
 type Node struct {
 	lock         *os.File // nil with an external etcd
@@ -112,7 +121,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.server = server.Start(server.Options{
 		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
-		Checks: []server.Check{httpapi.CheckOthers(m, cfg.Name, cfg.TLS.Transport())},
+		Checks: []server.Check{httpapi.CheckOthers(m, cfg.Name, cfg.TLS.Transport()), cfg.checkCertificate},
 	})
 	n.serve(&cfg) // first, because no scheduler can lead until an administrator has cleared an alarm of etcd at this port
 	if err := n.server.AwaitLeader(ctx); err != nil {

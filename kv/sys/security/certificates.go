@@ -3,24 +3,18 @@
 package security
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"log/slog"
 	"os"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-const (
-	// warningTime is how long before its end a certificate causes a warning. A certificate of a short life causes one in its last
-	// fifth, which is after the usual renewal at two thirds.
-	warningTime = 30 * 24 * time.Hour
-	// checkInterval is the time between two checks of the files, and logInterval between two equal warnings.
-	checkInterval, logInterval = 10 * time.Second, time.Hour
-)
+// warningTime is how long before its end a certificate causes a warning. A certificate of a short life causes one in its last fifth,
+// which is after the usual renewal at two thirds.
+const warningTime = 30 * 24 * time.Hour
 
 // certificates is what the files have contained at one time.
 type certificates struct {
@@ -89,40 +83,24 @@ func (t *TLS) reload() (*certificates, error) {
 	return c, nil
 }
 
-// Check returns what an administrator must do about the files, or nil: a certificate ends soon, or new files can't be used.
-func (t *TLS) Check() error {
+// Check reads the files, and returns what is wrong and what to do about it: a certificate ends soon, or new files can't be used. Both are
+// empty if all is well. It is critical if new connections fail.
+func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
-		return nil
+		return "", "", false
 	}
+	const renew = "renew the files of --cert-path and --ca-path; no restart is needed"
 	c, err := t.reload()
-	end := c.first.NotAfter
+	name, end := c.first.Subject.CommonName, c.first.NotAfter
 	switch left := time.Until(end); {
 	case left <= 0:
-		return fmt.Errorf("the certificate %q has expired on %s, and new connections fail: renew the files of --cert-path and --ca-path",
-			c.first.Subject.CommonName, end.Format(time.RFC3339))
+		return fmt.Sprintf("the certificate %q has expired, and new connections fail", name), renew, true
 	case err != nil:
-		return fmt.Errorf("the process keeps its old certificate, because %w", err)
+		return "it keeps its old certificate, because the files can't be used", err.Error(), false
 	case left < min(warningTime, end.Sub(c.first.NotBefore)/5):
-		return fmt.Errorf("the certificate %q expires on %s: renew the files of --cert-path and --ca-path; no restart is needed",
-			c.first.Subject.CommonName, end.Format(time.RFC3339))
+		return fmt.Sprintf("the certificate %q expires on %s", name, end.Format(time.RFC3339)), renew, false
 	}
-	return nil
-}
-
-// Watch logs the errors of Check until ctx ends.
-func (t *TLS) Watch(ctx context.Context, log *slog.Logger) {
-	var last string
-	var logged time.Time
-	for t != nil && ctx.Err() == nil {
-		if err := t.Check(); err != nil && (err.Error() != last || time.Since(logged) >= logInterval) {
-			last, logged = err.Error(), time.Now()
-			log.Warn(last)
-		}
-		select {
-		case <-time.After(checkInterval):
-		case <-ctx.Done():
-		}
-	}
+	return "", "", false
 }
 
 // Metrics returns the time at which the certificate expires, or nothing without TLS.

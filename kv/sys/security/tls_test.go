@@ -1,18 +1,15 @@
 package security
 
 import (
-	"bytes"
-	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"log"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,6 +130,8 @@ func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	assert.NoError(t, call(server, client.Transport()))
 }
 
+func check(t *TLS) string { return fmt.Sprint(t.Check()) }
+
 func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 	for want, damage := range map[string]func(f Files){
 		"correct --cert-path or --key-path": func(f Files) { replace(t, f, Files{f.CAPath, generate(t, "a").Files().CertPath, f.KeyPath}) },
@@ -142,7 +141,7 @@ func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 		ours := generate(t, "127.0.0.1")
 		require.NoError(t, ours.CheckHost("127.0.0.1"))
 		damage(ours.Files())
-		assert.ErrorContains(t, ours.Check(), want)
+		assert.Contains(t, check(ours), want)
 		assert.NoError(t, call(ours, ours.Transport()), want)
 	}
 }
@@ -161,19 +160,15 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 		end := expiry()
 		assert.WithinDuration(t, time.Now().AddDate(1, 0, 0), end, day)
 		time.Sleep(time.Until(end) - 31*day)
-		require.NoError(t, ours.Check())
+		require.Equal(t, "false", check(ours))
 
 		time.Sleep(2 * day)
-		var logged bytes.Buffer
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		ours.Watch(ctx, slog.New(slog.NewTextHandler(&logged, nil)))
-		assert.Equal(t, 1, strings.Count(logged.String(), "expires on"), logged.String())
+		assert.Regexp(t, "expires on .*renew.*false", check(ours))
 
 		time.Sleep(30 * day)
-		assert.ErrorContains(t, ours.Check(), "has expired")
+		assert.Regexp(t, "has expired.*true", check(ours))
 		replace(t, ours.Files(), generate(t, "a").Files())
-		assert.NoError(t, ours.Check())
+		assert.Equal(t, "false", check(ours))
 		assert.Greater(t, expiry(), end)
 	})
 }
