@@ -16,7 +16,7 @@ import (
 // request is a call that can be sent in both ways.
 type request struct {
 	name   string
-	slow   bool          // its time depends on the amount of data, so only the caller's deadline bounds it
+	slow   bool          // its time depends on the amount of data or on a queue, so only the caller's deadline bounds it
 	waited time.Duration // how long its call has taken before this attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
 	frame  *frameRequest                         // nil: unary only

@@ -63,9 +63,11 @@ func kvResolveLock(r *kvrpcpb.ResolveLockRequest) request {
 }
 
 func kvPessimisticLock(r *kvrpcpb.PessimisticLockRequest) request {
-	return rpc("KvPessimisticLock", r, tikvpb.TikvClient.KvPessimisticLock,
+	req := rpc("KvPessimisticLock", r, tikvpb.TikvClient.KvPessimisticLock,
 		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_PessimisticLock{PessimisticLock: r}},
 		(*frameResponse).GetPessimisticLock)
+	req.slow = true
+	return req
 }
 
 func kvPessimisticRollback(r *kvrpcpb.PessimisticRollbackRequest) request {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
 	"tinykv/kv/client/percolator"
@@ -81,6 +82,7 @@ type Client struct {
 	followerReads bool // see Options
 
 	unfinished *semaphore.Weighted // held by transactions that release their locks
+	probes     singleflight.Group  // by peer: see sendToLeader
 
 	seedMu sync.Mutex // guards seeds
 	seeds  *rand.Rand
@@ -92,7 +94,7 @@ type Client struct {
 	failedAt  map[uint64]time.Time // by store: the last follower read without a response
 }
 
-// transport sends one request to the store at an address, within the request's timeout. Network errors are gRPC statuses. An error
+// transport sends one request to the store at an address, until ctx ends. Network errors are gRPC statuses. An error
 // that is or wraps unsent means that the request was not sent.
 type transport interface {
 	send(ctx context.Context, addr string, req request) (response, error)

@@ -350,6 +350,8 @@ func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 			t.Logf("frames=%v", batch)
 			cluster := newTestCluster(t)
 			cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
+				cluster.mu.Unlock()
+				defer cluster.mu.Lock()
 				<-t.Context().Done()
 				return nil, nil
 			}

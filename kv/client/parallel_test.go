@@ -17,7 +17,9 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// slowTransport answers each request after a second. Regions are empty.
+const roundTrip = 100 * time.Millisecond
+
+// slowTransport answers each request after a roundTrip. Regions are empty.
 type slowTransport struct {
 	mu                      sync.Mutex
 	requests, running, most int
@@ -29,7 +31,7 @@ func (s *slowTransport) send(_ context.Context, _ string, req request) (response
 	s.running++
 	s.most = max(s.most, s.running)
 	s.mu.Unlock()
-	time.Sleep(time.Second)
+	time.Sleep(roundTrip)
 	s.mu.Lock()
 	s.running--
 	s.mu.Unlock()
@@ -58,8 +60,8 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 		keys, pairs = append(keys, []byte{'a' + i}), append(pairs, Pair{Key: []byte{'a' + i}})
 	}
 	for name, test := range map[string]struct {
-		call    func(ctx context.Context, kv Raw) error
-		seconds int
+		call       func(ctx context.Context, kv Raw) error
+		roundTrips int
 	}{
 		"checksum": {func(ctx context.Context, kv Raw) error {
 			sum, err := kv.Checksum(ctx, region.Range{})
@@ -96,7 +98,7 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 				require.NoError(t, test.call(t.Context(), c.Raw()))
 				assert.Equal(t, regions, s.requests)
 				assert.Equal(t, maxGroupsAtOnce, s.most)
-				assert.LessOrEqual(t, time.Since(begun), time.Duration(test.seconds)*time.Second)
+				assert.LessOrEqual(t, time.Since(begun), time.Duration(test.roundTrips)*roundTrip)
 			})
 		})
 	}

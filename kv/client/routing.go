@@ -66,7 +66,7 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 	req.waited = time.Since(begun)
 	// This limit stops the store from working for a client that has given up: the requests of a stream have no deadline of their own.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
-	res, err := c.stores.send(ctx, addr, req)
+	res, err := c.sendToLeader(ctx, at, addr, req)
 	if err != nil {
 		return c.sendFailed(ctx, at, addr, req, err)
 	}

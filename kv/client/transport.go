@@ -70,8 +70,6 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	}
 	turn := s.next.Add(1) / maxFrameRequests // consecutive requests use the same connection, so that they can share a packet
 	conn := s.conns[turn%uint64(len(s.conns))]
-	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
-	defer cancel()
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)
 	}

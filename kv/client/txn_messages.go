@@ -5,6 +5,7 @@ package client
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strings"
 
 	"tinykv/kv/txn"
@@ -86,10 +87,14 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutat
 		MinCommitTs: req.MinCommitTS, ForUpdateTs: req.ForUpdateTS, UseAsyncCommit: req.AsyncCommit,
 		TryOnePc: req.OnePC && len(part) == len(req.Mutations), MaxCommitTs: req.MaxCommitTS,
 	}
-	for _, mutation := range part {
+	for i, mutation := range part {
 		m.Mutations = append(m.Mutations, &kvrpcpb.Mutation{Op: operations[mutation.Op], Key: mutation.Key, Value: mutation.Value})
 		if req.ForUpdateTS > 0 {
 			m.PessimisticActions = append(m.PessimisticActions, kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check))
+		}
+		if mutation.ForUpdateTS > 0 {
+			m.ForUpdateTsConstraints = append(m.ForUpdateTsConstraints,
+				&kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{Index: uint32(i), ExpectedForUpdateTs: mutation.ForUpdateTS})
 		}
 		if bytes.Equal(mutation.Key, req.Primary) {
 			m.Secondaries = req.Secondaries
@@ -98,11 +103,13 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutat
 	return m
 }
 
-// fromLockRequest returns the message for a part of a request for pessimistic locks.
+// fromLockRequest returns the message for a part of a request for pessimistic locks, which has Force. The store may keep it in its
+// queue for as long as it likes.
 func fromLockRequest(kv *kvrpcpb.Context, req txn.LockRequest, part []txn.LockKey) *kvrpcpb.PessimisticLockRequest {
 	m := &kvrpcpb.PessimisticLockRequest{
 		Context: kv, PrimaryLock: req.Primary, StartVersion: req.StartTS, LockTtl: req.TTL, ForUpdateTs: req.ForUpdateTS,
-		MinCommitTs: req.MinCommitTS, ReturnValues: req.ReturnValues, LockOnlyIfExists: req.OnlyIfExists,
+		MinCommitTs: req.MinCommitTS, ReturnValues: req.ReturnValues, LockOnlyIfExists: req.OnlyIfExists, IsFirstLock: req.First,
+		WakeUpMode: kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock, WaitTimeout: math.MaxInt64,
 	}
 	for _, k := range part {
 		mutation := &kvrpcpb.Mutation{Op: kvrpcpb.Op_PessimisticLock, Key: k.Key}

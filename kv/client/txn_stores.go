@@ -287,12 +287,14 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 			if err := toTxnError(req.StartTS, keyErrors(res)...); err != nil {
 				return err
 			}
-			got := res.(*kvrpcpb.PessimisticLockResponse)
-			if len(got.GetValues()) != len(part) || len(got.GetNotFounds()) != len(part) {
-				return fmt.Errorf("%w: %d values for %d locked keys", ErrRefused, len(got.GetValues()), len(part))
+			results := res.(*kvrpcpb.PessimisticLockResponse).GetResults()
+			if len(results) != len(part) {
+				return fmt.Errorf("%w: %d results for %d locked keys", ErrRefused, len(results), len(part))
 			}
-			for i, k := range part {
-				found[string(k.Key)] = txn.LockedKey{Found: !got.GetNotFounds()[i], Value: nonNil(got.GetValues()[i])}
+			for i, r := range results {
+				found[string(part[i].Key)] = txn.LockedKey{
+					Found: r.GetExistence(), Value: nonNil(r.GetValue()), ConflictTS: r.GetLockedWithConflictTs(),
+				}
 			}
 			return nil
 		},

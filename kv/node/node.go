@@ -293,6 +293,7 @@ func (n *Node) serve(s storage, p ports) {
 	options := server.Options{
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
 		ImportDir: n.cfg.DataDir,
+		StoreID:   n.membership.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
 	}
 	if !n.cfg.standalone() {
 		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.dialOptions()...)

@@ -36,7 +36,10 @@ var switches = map[string]func(*tuning){
 	"key-value-separation": func(t *tuning) { t.valuesInTables = true },
 	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },
 	"coalesced-heartbeats": func(t *tuning) { t.frameBytes = 1 }, // a frame always has at least one message
+	briefLockWaits:         func(*tuning) {},                     // an option of the server, which a standalone store has, too
 }
+
+const briefLockWaits = "brief-lock-waits"
 
 // extras turn optimizations on that are off by default.
 var extras = map[string]func(*tuning){

@@ -239,6 +239,9 @@ func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommand
 	for next, more := first, true; more; {
 		frame.Responses = append(frame.Responses, next.response)
 		frame.RequestIds = append(frame.RequestIds, next.id)
+		if feedback := next.response.GetGetHealthFeedback().GetHealthFeedback(); feedback != nil {
+			frame.HealthFeedback = feedback // TiKV's client reads it here
+		}
 		if next.held != nil {
 			held = append(held, next.held)
 		}

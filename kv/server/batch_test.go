@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -165,6 +166,35 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 		}
 	}
 	t.Logf("%d commands, %d without a handler", commands.Len(), unimplemented)
+}
+
+func TestUnknownCommandIsRefusedByName(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	stream := newTestServer(t, storage, Options{}).stream()
+	for number, name := range map[protowire.Number]string{37: "Flush", 99: "command 99"} {
+		req := &batchRequest{}
+		req.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), nil))
+		send(t, stream, 1, req)
+		answers, _ := receive(t, stream, 1)
+		field := answers[1].ProtoReflect().GetUnknown()
+		answered, _, n := protowire.ConsumeTag(field)
+		require.Equal(t, number, answered)
+		body, _ := protowire.ConsumeBytes(field[n:])
+		var refusal kvrpcpb.PrewriteResponse // it has the fields of the response to Flush
+		require.NoError(t, proto.Unmarshal(body, &refusal))
+		assert.Contains(t, refusal.GetRegionError().GetMessage(), name)
+		assert.NotNil(t, refusal.GetRegionError().GetRaftEntryTooLarge(), "clients retry all other region errors")
+	}
+}
+
+func TestHealthFeedbackComesWithTheFrame(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	stream := newTestServer(t, storage, Options{StoreID: 7}).stream()
+	send(t, stream, 1, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_GetHealthFeedback{}})
+	frame, err := stream.Recv()
+	require.NoError(t, err)
+	assert.Equal(t, uint64(7), frame.GetHealthFeedback().GetStoreId())
+	assert.Equal(t, uint64(7), frame.GetResponses()[0].GetGetHealthFeedback().GetHealthFeedback().GetStoreId())
 }
 
 // errorField reports whether a response has an error in a field that all clients check.

@@ -3,6 +3,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -30,7 +31,7 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	err := s.readAt(ctx, req.GetContext(), req.GetStartTs(), nil, func(snap engine.Snapshot, read txn.Read) (err error) {
 		task.Read = read
 		result, err = coprocessor.Run(snap, task)
-		return err
+		return cmp.Or(checkReadTS(snap, task, result), err)
 	})
 	resp := &coprocessorpb.Response{Data: result.Data}
 	switch {
@@ -43,6 +44,22 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 		resp.Range = &coprocessorpb.KeyRange{Start: task.Ranges[0].Start, End: result.Rest}
 	}
 	return resp, err
+}
+
+// checkReadTS is txn.Read.CheckRange for the ranges of a task, up to where its result ends.
+func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coprocessor.Result) error {
+	done := region.Range{End: result.Rest}
+	if result.Descending {
+		done = region.Range{Start: result.Rest}
+	}
+	for _, r := range task.Ranges {
+		if r = r.Intersect(done); !r.IsEmpty() {
+			if err := task.Read.CheckRange(snap, r.Start, r.End); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // splitForResponse handles a response that is full at key, for a client that accepts no pages. That client wants one response for

@@ -3,11 +3,16 @@
 package server
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"tinykv/proto/errorpb"
+	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/tikvpb"
 )
 
@@ -17,11 +22,11 @@ type (
 )
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The reservation is that of
-// serve. The error of a failed request is in the response. For an unknown command the response is empty.
+// serve. The error of a failed request is in the response.
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
-		return resp, nil
+		return refuseUnknown(c.request), nil
 	}
 	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message,
 		func(ctx context.Context) (any, error) { return s.route(ctx, c.request) })
@@ -34,6 +39,27 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 		setError(resp.ProtoReflect().Mutable(field).Message(), err, c.message)
 	}
 	return resp, nil
+}
+
+// leftOut are the names of TiKV's commands that tikvpb doesn't have, by field number.
+var leftOut = map[protowire.Number]string{
+	5: "Import", 34: "RawCoprocessor", 35: "FlashbackToVersion", 36: "PrepareFlashbackToVersion",
+	37: "Flush (pipelined transactions)", 38: "BufferBatchGet (pipelined transactions)", 40: "BroadcastTxnStatus",
+}
+
+// refuseUnknown returns the response to a command that tikvpb doesn't have. TiKV's client would retry after an empty response as
+// after a network fault. But a response has the field number of its request, and begins with a region error. So it gets the one
+// region error that no client retries.
+func refuseUnknown(req *batchRequest) *batchResponse {
+	resp := &batchResponse{}
+	number, _, n := protowire.ConsumeTag(req.ProtoReflect().GetUnknown())
+	if n < 0 {
+		return resp
+	}
+	text := fmt.Sprintf("this store doesn't implement the command %s", cmp.Or(leftOut[number], fmt.Sprint(number)))
+	refusal, _ := proto.Marshal(&kvrpcpb.GetResponse{RegionError: &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}})
+	resp.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), refusal))
+	return resp
 }
 
 var (
@@ -112,6 +138,8 @@ func (s *Server) route(ctx context.Context, req *batchRequest) (proto.Message, e
 		return s.KvDeleteRange(ctx, cmd.DeleteRange)
 	case *tikvpb.BatchCommandsRequest_Request_Coprocessor:
 		return s.Coprocessor(ctx, cmd.Coprocessor)
+	case *tikvpb.BatchCommandsRequest_Request_GetHealthFeedback:
+		return s.GetHealthFeedback(ctx, cmd.GetHealthFeedback)
 	case *tikvpb.BatchCommandsRequest_Request_Empty:
 		return &tikvpb.BatchCommandsEmptyResponse{TestId: cmd.Empty.GetTestId()}, nil
 	}

@@ -20,13 +20,13 @@
 //     ends.
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic is a broken invariant: it ends the process.
-//  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads wait for memory, and no
-//     handler runs twice.
+//  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads wait for memory, and
+//     they don't run twice.
 //  8. A request that waits for the lock of a transaction holds no latch, and its wait is bounded.
 //
 // # What it leaves out
 //
-// Pipelined transactions, the isolation level RCCheckTS, and sampling scans. Only leaders serve stale reads.
+// Pipelined transactions and shared locks, which are refused by name, and sampling scans. Only leaders serve stale reads.
 //
 // Users and permissions. With TLS (package security), every client with a valid certificate may do everything.
 package server

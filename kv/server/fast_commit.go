@@ -61,17 +61,25 @@ func (c *fastCommits) begin(ctx context.Context, keys [][]byte) (end func(), err
 	}, nil
 }
 
-// prewrite is txn.Prewrite with the timestamps of this store. For a fast commit, the caller has called begin, and taken the snapshot
-// afterwards.
-func (s *Server) prewrite(
-	ctx context.Context, rc *kvrpcpb.Context, snap engine.Snapshot, req txn.PrewriteRequest,
-) (txn.Prewritten, *engine.Batch, error) {
+// prewrite executes txn.Prewrite once, with the timestamps of this store. Errors: those of execute.
+func (s *Server) prewrite(ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte) (result txn.Prewritten, err error) {
+	if req.AsyncCommit || req.OnePC {
+		end, err := s.fastCommits.begin(ctx, keys)
+		if err != nil {
+			return result, err
+		}
+		defer end()
+	}
 	var allocate func() (uint64, error)
 	if s.timestamp != nil {
 		allocate = func() (uint64, error) { return s.timestamp(ctx) }
 	}
-	l := txn.Leadership{RegionID: rc.GetRegionId(), Term: termOf(snap), Version: rc.GetRegionEpoch().GetVersion()}
-	return s.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
-		return txn.Prewrite(snap, req)
+	err = s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		l := txn.Leadership{RegionID: rc.GetRegionId(), Term: termOf(snap), Version: rc.GetRegionEpoch().GetVersion()}
+		result, batch, err = s.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
+			return txn.Prewrite(snap, req)
+		})
+		return batch, err
 	})
+	return result, err
 }

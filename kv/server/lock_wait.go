@@ -3,7 +3,7 @@
 package server
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -13,156 +13,166 @@ import (
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/kvrpcpb"
 )
 
-// detectDelay is how long a request waits before its store checks for deadlocks with requests on other stores. Most waits are shorter.
-const detectDelay = 50 * time.Millisecond
-
-// maxLockWait bounds how long a request waits in the store. The client then looks at the lock, whose transaction may be dead,
-// and sends the request again.
-const maxLockWait = time.Second
+const (
+	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes a few milliseconds. A lock that stays longer
+	// may be of a long transaction, which a reader can pass, or of a dead client: the client has to ask the primary.
+	briefWait = 20 * time.Millisecond
+	// detectDelay is how long a request waits before its store checks for deadlocks with requests on other stores. Most waits are shorter.
+	detectDelay = 50 * time.Millisecond
+	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in TiKV. The client then checks
+	// whether that transaction is alive, and sends the request again.
+	holderWait = time.Second
+	// queueWait bounds how long such a request keeps its place in a queue that moves.
+	queueWait = 10 * time.Second
+)
 
 // lockWaits holds the requests that wait for locks. Its methods may be called from any goroutine.
 type lockWaits struct {
-	limit time.Duration // maxLockWait, except in tests
+	brief, holder time.Duration // briefWait and holderWait, except in tests and with Options.NoBriefWaits
 
-	mu     sync.Mutex // guards all below
-	queue  *lockwait.Queue
-	lastID uint64
-	woken  map[uint64]chan struct{} // closed when the request may try again
+	mu    sync.Mutex // guards table
+	table *lockwait.Table
 }
 
-func newLockWaits() *lockWaits {
-	return &lockWaits{limit: maxLockWait, queue: lockwait.New(), woken: map[uint64]chan struct{}{}}
-}
-
-// lockWait is a request that waits for a key.
-type lockWait struct {
-	lockwait.Wait
-	lockedBy uint64
-	woken    <-chan struct{}
-}
-
-// add lets the transaction startTS wait for a locked key. The caller has latched the key, so the lock can't be released before
-// the wait is registered.
-// Error: lockwait.DeadlockError.
-func (w *lockWaits) add(startTS uint64, locked *txn.KeyIsLockedError) (*lockWait, error) {
+// with calls f under the mutex.
+func (w *lockWaits) with(f func(*lockwait.Table)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lastID++
-	wait := lockwait.Wait{ID: w.lastID, StartTS: startTS, Key: mvcc.NewKey(locked.Key)}
-	if err := w.queue.Add(wait, locked.Lock.StartTS); err != nil {
-		return nil, err
-	}
-	woken := make(chan struct{})
-	w.woken[wait.ID] = woken
-	return &lockWait{Wait: wait, lockedBy: locked.Lock.StartTS, woken: woken}, nil
+	f(w.table)
 }
 
-// written tells the waiting requests which locks a batch of the transaction startTS has set or removed.
-func (w *lockWaits) written(batch *engine.Batch, startTS uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.queue.Len() == 0 {
-		return
-	}
-	for op := range batch.Ops() {
-		switch {
-		case op.CF != engine.Lock:
-		case op.Kind == engine.OpPut:
-			w.queue.Locked(op.Key, startTS)
-		case op.Kind == engine.OpDelete:
-			w.release(op.Key)
+// request returns a request for the table, the channel that wakes it, and the function to call at its end.
+func (w *lockWaits) request(startTS uint64, tag []byte) (r *lockwait.Request, woken <-chan struct{}, leave func()) {
+	wake := make(chan struct{}, 1)
+	r = &lockwait.Request{StartTS: startTS, Tag: tag, Wake: func() {
+		select {
+		case wake <- struct{}{}:
+		default:
 		}
-	}
-}
-
-// release wakes the next request that waits for a key. Needs mu.
-func (w *lockWaits) release(key []byte) {
-	if id, ok := w.queue.Released(key); ok {
-		close(w.woken[id])
-		delete(w.woken, id)
-	}
-}
-
-// leave ends a wait, whether or not the request was woken. If it was woken, and the key is still free, leave wakes the next request.
-func (w *lockWaits) leave(wait *lockWait, free bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if _, waits := w.woken[wait.ID]; waits {
-		w.queue.Remove(wait.ID)
-		delete(w.woken, wait.ID)
-	} else if free {
-		w.release(wait.Key)
-	}
+	}}
+	return r, wake, func() { w.with(func(t *lockwait.Table) { t.Leave(r) }) }
 }
 
 // timeout returns how long a request with this wait_timeout may wait: the client gives milliseconds, 0 for the default, or a
 // negative number for not at all.
 func (w *lockWaits) timeout(millis int64) time.Duration {
-	switch {
-	case millis < 0:
-		return 0
-	case millis == 0 || millis > w.limit.Milliseconds():
-		return w.limit
+	if millis == 0 {
+		return w.holder
 	}
-	return time.Duration(millis) * time.Millisecond
+	return time.Duration(min(max(millis, 0), queueWait.Milliseconds())) * time.Millisecond
 }
 
-// lockKeys runs attempt until it locks its keys, fails for a reason other than a lock, or times out. attempt is a
-// command that calls onLocked, while it has latched the keys, with the lock that it meets. Errors: txn.KeyIsLockedError, if the
-// time is over; lockwait.DeadlockError; those of attempt.
-func (s *Server) lockKeys(ctx context.Context, startTS uint64, timeout time.Duration,
-	attempt func(onLocked func(*txn.KeyIsLockedError) error) error) error {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	var last *lockWait // the wait that was woken before this attempt
-	for {
-		var next *lockWait
-		err := attempt(func(locked *txn.KeyIsLockedError) (err error) {
-			if timeout > 0 {
-				next, err = s.lockWaits.add(startTS, locked)
-			}
-			return err
-		})
-		var locked *txn.KeyIsLockedError
-		isLocked := errors.As(err, &locked)
-		if last != nil {
-			s.lockWaits.leave(last, err != nil && !(isLocked && bytes.Equal(mvcc.NewKey(locked.Key), last.Key)))
+// waitBriefly runs attempt, which is a read or a prewrite, and returns its error. If attempt returns a lock that is released soon,
+// it runs again (doc/optimizations/brief-lock-waits.md). kind is a label for the metrics.
+func (s *Server) waitBriefly(ctx context.Context, rc *kvrpcpb.Context, kind string, attempt func() (*txn.KeyIsLockedError, error)) error {
+	locked, err := attempt()
+	if locked == nil || s.lockWaits.brief == 0 {
+		return err
+	}
+	r, woken, leave := s.lockWaits.request(0, nil)
+	defer leave()
+	limit, cancel := context.WithTimeout(ctx, s.lockWaits.brief)
+	defer cancel()
+	for ; locked != nil && limit.Err() == nil && !reservationOf(ctx).held(); locked, err = attempt() {
+		s.lockWaits.with(func(t *lockwait.Table) { t.Watch(r, locked.Key) })
+		stays, readErr := s.stillLocked(limit, rc, locked)
+		if readErr != nil { // such as on a follower, where no command wakes the request
+			break
 		}
-		if next == nil || !isLocked {
-			return err
+		if !stays {
+			continue
 		}
-		deadlock, stop := s.detectDeadlock(ctx, next)
 		select {
-		case <-next.woken:
-			last = next
+		case <-woken:
+			s.metrics.waited(kind, "released")
+		case <-limit.Done():
+			s.metrics.waited(kind, "timeout")
+			return err
+		}
+	}
+	return err
+}
+
+// stillLocked reports whether the leader has the lock now. Errors: those of readSnapshot.
+func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *txn.KeyIsLockedError) (stays bool, err error) {
+	err = s.readSnapshot(ctx, leaderOnly(rc), func(snap engine.Snapshot) error {
+		reader := mvcc.NewReader(snap)
+		defer reader.Close()
+		lock, err := reader.Lock(mvcc.NewKey(locked.Key))
+		stays = lock != nil && lock.StartTS == locked.Lock.StartTS
+		return err
+	})
+	return stays, err
+}
+
+// lockKeys executes txn.LockKeys until it succeeds, fails for a reason other than a lock, or has waited long enough. Errors:
+// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; those of execute.
+func (s *Server) lockKeys(ctx context.Context, req *kvrpcpb.PessimisticLockRequest, lock txn.LockRequest, keys [][]byte) ([]txn.LockedKey, error) {
+	r, woken, leave := s.lockWaits.request(lock.StartTS, req.GetContext().GetResourceGroupTag())
+	defer leave()
+	begun, timeout := time.Now(), s.lockWaits.timeout(req.GetWaitTimeout())
+	var waited time.Duration
+	var slowHolder uint64 // the transaction that had the lock before the last wait, if that wait has timed out
+	for {
+		var locked []txn.LockedKey
+		var wait *lockwait.Wait
+		// The time to live counts from the start of the transaction: without this, a lock might expire before it is granted.
+		lock.TTL = max(req.GetLockTtl(), req.GetLockTtl()+uint64(waited.Milliseconds()))
+		err := s.execute(ctx, req.GetContext(), lock.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+			var deadlock error
+			if locked, batch, err = txn.LockKeys(snap, lock); waited < timeout {
+				s.lockWaits.with(func(t *lockwait.Table) { wait, deadlock = t.Enqueue(r, lock.Keys, err) })
+			}
+			if err = cmp.Or(deadlock, err, checkLockedValues(locked)); err != nil || wait != nil {
+				return nil, err
+			}
+			return batch, nil
+		})
+		if wait == nil || err != nil && wait.LockedBy == slowHolder {
+			return locked, err
+		}
+		deadlock, stop := s.detectDeadlock(ctx, *wait, lock.First)
+		outcome := "released"
+		err, slowHolder = nil, 0
+		select {
+		case <-woken:
+		case <-time.After(min(s.lockWaits.holder, timeout-waited)):
+			outcome, slowHolder = "timeout", wait.LockedBy
 		case err = <-deadlock:
-		case <-timer.C:
+			outcome = "deadlock"
 		case <-ctx.Done():
-			err = context.Cause(ctx)
+			outcome, err = "timeout", context.Cause(ctx)
 		}
 		stop()
-		if last != next {
-			s.lockWaits.leave(next, true)
-			return err
+		s.metrics.waited("lock", outcome)
+		if waited = time.Since(begun); err != nil {
+			return nil, err
 		}
 	}
 }
 
 // detectDeadlock finds out whether a request is in a deadlock with requests on other stores, until stop is called. If so, the channel gets
-// the DeadlockError.
-func (s *Server) detectDeadlock(ctx context.Context, wait *lockWait) (deadlock <-chan error, stop func()) {
-	if s.deadlock == nil {
+// the DeadlockError. No transaction waits for one that asks for its first lock, so that request needs no check.
+func (s *Server) detectDeadlock(ctx context.Context, wait lockwait.Wait, firstLock bool) (deadlock <-chan error, stop func()) {
+	if s.deadlock == nil || firstLock {
 		return nil, func() {}
 	}
 	found := make(chan error, 1)
-	ctx, stop = context.WithCancel(ctx)
-	time.AfterFunc(detectDelay, func() {
-		err := s.deadlock(ctx, wait.Wait, wait.lockedBy)
-		if errors.As(err, new(*lockwait.DeadlockError)) {
+	ctx, cancel := context.WithCancel(ctx)
+	timer := time.AfterFunc(detectDelay, func() {
+		if err := s.deadlock(ctx, wait); errors.As(err, new(*lockwait.DeadlockError)) {
 			found <- err
 		}
 	})
-	return found, stop
+	return found, func() { timer.Stop(); cancel() }
+}
+
+// GetLockWaitInfo returns the requests that wait for pessimistic locks in this store.
+func (s *Server) GetLockWaitInfo(context.Context, *kvrpcpb.GetLockWaitInfoRequest) (*kvrpcpb.GetLockWaitInfoResponse, error) {
+	var waits []lockwait.Wait
+	s.lockWaits.with(func(t *lockwait.Table) { waits = t.Waits() })
+	return &kvrpcpb.GetLockWaitInfoResponse{Entries: waitsToWire(waits)}, nil
 }

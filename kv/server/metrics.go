@@ -31,6 +31,7 @@ type Metrics struct {
 	duration *prometheus.HistogramVec
 	running  prometheus.Gauge
 	frame    prometheus.Histogram
+	waits    *prometheus.CounterVec
 
 	overloads atomic.Uint64
 }
@@ -59,6 +60,10 @@ func NewMetrics() *Metrics {
 			Help:    "Responses in each frame of a BatchCommands stream.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 8), // 1 to 128
 		}),
+		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "tinykv_lock_waits_total",
+			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, lock) and outcome (released, timeout, deadlock).",
+		}, []string{"request", "outcome"}),
 	}
 }
 
@@ -68,6 +73,7 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	m.duration.Describe(c)
 	m.running.Describe(c)
 	m.frame.Describe(c)
+	m.waits.Describe(c)
 }
 
 // Collect implements prometheus.Collector.
@@ -76,7 +82,11 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 	m.duration.Collect(c)
 	m.running.Collect(c)
 	m.frame.Collect(c)
+	m.waits.Collect(c)
 }
+
+// waited counts a wait for a lock.
+func (m *Metrics) waited(request, outcome string) { m.waits.WithLabelValues(request, outcome).Inc() }
 
 // observe counts a request that has ended with err.
 func (m *Metrics) observe(method string, took time.Duration, err error, req any) {

@@ -19,7 +19,7 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 	for seed := range uint64(10) {
 		storage, _ := newEngineStorage(t)
 		server := New(storage, Options{Timestamp: func(context.Context) (uint64, error) { return 15, nil }})
-		server.lockWaits.limit = time.Microsecond
+		server.lockWaits.holder = time.Microsecond
 		random := rand.New(rand.NewPCG(seed, 0))
 		commands := (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd").Fields()
 		for range 1000 {

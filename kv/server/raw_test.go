@@ -217,7 +217,7 @@ func TestFailedDiskAcknowledgesNoWrite(t *testing.T) {
 func TestUnknownCallsAreUnimplemented(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	_, err := srv.kv.GetHealthFeedback(srv.ctx(), &kvrpcpb.GetHealthFeedbackRequest{})
+	_, err := srv.kv.UnsafeDestroyRange(srv.ctx(), &kvrpcpb.UnsafeDestroyRangeRequest{}) // this storage has no regions
 	assert.Equal(t, codes.Unimplemented, status.Code(err))
 }
 

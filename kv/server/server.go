@@ -24,13 +24,17 @@ type Options struct {
 	MaxRequests int              // requests in progress; others get server_is_busy; 0: 4096
 	RawOnly     bool             // the cluster has no transactions: they are refused
 	ImportDir   string           // for the temporary files of imports; "": the system's
+	StoreID     uint64           // for health feedback
+
+	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see doc/optimizations/brief-lock-waits.md.
+	NoBriefWaits bool
 
 	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
 	Timestamp func(context.Context) (uint64, error)
 
-	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock of the transaction lockedBy closes a cycle with
+	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle with
 	// requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks within this store are found.
-	Deadlock func(ctx context.Context, w lockwait.Wait, lockedBy uint64) error
+	Deadlock func(ctx context.Context, w lockwait.Wait) error
 
 	// Connect returns a client of another store. Without it, only leaders serve the reads of transactions.
 	Connect func(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error)
@@ -52,9 +56,10 @@ type Server struct {
 	metrics     *Metrics
 	inFlight    chan struct{} // one element for each request in progress
 	memory      *responseMemory
-	rawOnly     bool                                               // see Options
-	timestamp   func(context.Context) (uint64, error)              // see Options
-	deadlock    func(context.Context, lockwait.Wait, uint64) error // see Options
+	rawOnly     bool                                       // see Options
+	timestamp   func(context.Context) (uint64, error)      // see Options
+	deadlock    func(context.Context, lockwait.Wait) error // see Options
+	storeID     uint64                                     // see Options
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
 
@@ -69,7 +74,7 @@ func New(storage Storage, options Options) *Server {
 	s := &Server{
 		storage:     storage,
 		latches:     latch.New(),
-		lockWaits:   newLockWaits(),
+		lockWaits:   &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
 		fastCommits: &fastCommits{keys: latch.New()},
 		timestamp:   options.Timestamp,
 		clock:       options.Now,
@@ -80,7 +85,11 @@ func New(storage Storage, options Options) *Server {
 		deadlock:    options.Deadlock,
 		connect:     options.Connect,
 		importDir:   options.ImportDir,
+		storeID:     options.StoreID,
 		stopping:    make(chan struct{}),
+	}
+	if options.NoBriefWaits {
+		s.lockWaits.brief = 0
 	}
 	if s.clock == nil {
 		s.clock = time.Now

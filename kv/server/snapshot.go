@@ -16,8 +16,13 @@ const checkSteps = 256
 // limited returns snap for the use of one request. Reads fail with the cause of ctx once that has ended. They may wait for memory,
 // or fail with errNoMemory; then the request has to end.
 func limited(ctx context.Context, snap engine.Snapshot) engine.Snapshot {
+	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: reservationOf(ctx)}
+}
+
+// reservationOf returns the reservation of a request, which may be nil.
+func reservationOf(ctx context.Context) *reservation {
 	r, _ := ctx.Value(reservationKey{}).(*reservation)
-	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: r}
+	return r
 }
 
 // termOf returns the term in which this peer led when a request took its snapshot; 0 without replication.

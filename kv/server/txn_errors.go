@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/deadlock"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
@@ -54,10 +55,12 @@ func keyError(err error) *kvrpcpb.KeyError {
 			StartTs: assertion.StartTS, Key: assertion.Key, Assertion: kvrpcpb.Assertion(assertion.Assertion),
 			ExistingStartTs: assertion.ExistingStartTS, ExistingCommitTs: assertion.ExistingCommitTS,
 		}}
-	case errors.As(err, &inADeadlock):
+	case errors.As(err, &inADeadlock) && len(inADeadlock.Cycle) > 0:
+		chain := waitsToWire(inADeadlock.Cycle)
+		refused, closing := chain[len(chain)-1], chain[max(0, len(chain)-2)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
-			LockTs: inADeadlock.LockedBy, LockKey: userKey(inADeadlock.Key), DeadlockKey: userKey(inADeadlock.Waiting.Key),
-			DeadlockKeyHash: farm.Fingerprint64(userKey(inADeadlock.Waiting.Key)),
+			LockTs: refused.GetWaitForTxn(), LockKey: refused.GetKey(), DeadlockKey: closing.GetKey(), DeadlockKeyHash: closing.GetKeyHash(),
+			WaitChain: chain,
 		}}
 	}
 	return &kvrpcpb.KeyError{Abort: err.Error()}
@@ -85,10 +88,14 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 	}
 }
 
-// userKey decodes a key that this process has encoded.
-func userKey(key mvcc.Key) []byte {
-	user, _ := key.User()
-	return user
+// waitsToWire returns the messages for waits. They share the bytes.
+func waitsToWire(waits []lockwait.Wait) (entries []*deadlock.WaitForEntry) {
+	for _, w := range waits {
+		entries = append(entries, &deadlock.WaitForEntry{
+			Txn: w.StartTS, WaitForTxn: w.LockedBy, Key: w.Key, KeyHash: farm.Fingerprint64(w.Key), ResourceGroupTag: w.Tag,
+		})
+	}
+	return entries
 }
 
 var recordTypes = map[mvcc.Kind]kvrpcpb.Op{

@@ -7,6 +7,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -34,7 +35,7 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 	if err := s.storage.Write(ctx, rc, batch); err != nil {
 		return err
 	}
-	s.lockWaits.written(batch, access.StartTS)
+	s.lockWaits.with(func(t *lockwait.Table) { t.Written(batch, access.StartTS) })
 	return nil
 }
 

@@ -5,10 +5,10 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -19,8 +19,7 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 	err := s.readAt(ctx, req.GetContext(), req.GetVersion(), keys, func(snap engine.Snapshot, read txn.Read) error {
 		read.NeedCommitTS = req.GetNeedCommitTs()
 		pairs, err := txn.BatchGet(snap, keys, read)
-		if len(pairs) == 0 {
-			resp.NotFound = true
+		if resp.NotFound = len(pairs) == 0; resp.NotFound {
 			return err
 		}
 		resp.Value, resp.CommitTs = pairs[0].Value, pairs[0].CommitTS
@@ -31,28 +30,26 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 
 // KvBatchGet returns the pairs of those keys that have a value or a lock, in the order of the request.
 func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (*kvrpcpb.BatchGetResponse, error) {
-	resp := &kvrpcpb.BatchGetResponse{}
-	err := s.readAt(ctx, req.GetContext(), req.GetVersion(), req.GetKeys(), func(snap engine.Snapshot, read txn.Read) error {
+	pairs, err := s.readPairs(ctx, req.GetContext(), req.GetVersion(), req.GetKeys(), func(snap engine.Snapshot, read txn.Read) ([]txn.Pair, error) {
 		read.NeedCommitTS = req.GetNeedCommitTs()
-		pairs, err := txn.BatchGet(snap, req.GetKeys(), read)
-		resp.Pairs = versionsToWire(pairs)
-		return err
+		return txn.BatchGet(snap, req.GetKeys(), read)
 	})
-	return resp, err
+	return &kvrpcpb.BatchGetResponse{Pairs: pairs}, err
 }
 
 // KvScan returns the pairs of a range, at most limit of them. A locked key counts as a pair. Bounds are as for RawScan.
 func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
-	resp := &kvrpcpb.ScanResponse{}
-	err := s.readAt(ctx, req.GetContext(), req.GetVersion(), nil, func(snap engine.Snapshot, read txn.Read) error {
-		pairs, err := txn.Scan(snap, txn.ScanOptions{
-			Start: req.GetStartKey(), End: req.GetEndKey(), Limit: req.GetLimit(),
-			KeyOnly: req.GetKeyOnly(), Reverse: req.GetReverse(),
-		}, read)
-		resp.Pairs = versionsToWire(pairs)
-		return err
+	options := txn.ScanOptions{
+		Start: req.GetStartKey(), End: req.GetEndKey(), Limit: req.GetLimit(), KeyOnly: req.GetKeyOnly(), Reverse: req.GetReverse(),
+	}
+	pairs, err := s.readPairs(ctx, req.GetContext(), req.GetVersion(), nil, func(snap engine.Snapshot, read txn.Read) ([]txn.Pair, error) {
+		pairs, err := txn.Scan(snap, options, read)
+		if err != nil {
+			return nil, err
+		}
+		return pairs, read.CheckScan(snap, options, pairs)
 	})
-	return resp, err
+	return &kvrpcpb.ScanResponse{Pairs: pairs}, err
 }
 
 // KvScanLock returns the locks of transactions that began at or below max_version. No other transaction commits at or below it
@@ -75,6 +72,13 @@ func (s *Server) GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*
 	return &kvrpcpb.StoreSafeTSResponse{}, nil
 }
 
+// GetHealthFeedback says that this store is not slow: it makes no such estimate. Sequence numbers are times, so that they go on
+// after a restart.
+func (s *Server) GetHealthFeedback(context.Context, *kvrpcpb.GetHealthFeedbackRequest) (*kvrpcpb.GetHealthFeedbackResponse, error) {
+	feedback := &kvrpcpb.HealthFeedback{StoreId: s.storeID, FeedbackSeqNo: uint64(s.clock().UnixNano()), SlowScore: 1}
+	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: feedback}, nil
+}
+
 // readSnapshot runs f on one snapshot. Errors: errRawOnly, those of read.
 func (s *Server) readSnapshot(ctx context.Context, rc *kvrpcpb.Context, f func(engine.Snapshot) error) error {
 	if s.rawOnly {
@@ -83,18 +87,43 @@ func (s *Server) readSnapshot(ctx context.Context, rc *kvrpcpb.Context, f func(e
 	return s.read(ctx, rc, "", func(snap engine.Snapshot, _ engine.CF) error { return f(snap) })
 }
 
-// readAt runs f on one snapshot, with the read options from the client's context. An empty list of keys means all keys.
+// readAt runs f on a snapshot, with the read options from the client's context. An empty list of keys means all keys; then f must call
+// read.CheckRange for what it reads. If f returns a txn.KeyIsLockedError and the lock is released soon, f runs again on a new snapshot.
 func (s *Server) readAt(
 	ctx context.Context, rc *kvrpcpb.Context, ts uint64, keys [][]byte, f func(engine.Snapshot, txn.Read) error,
 ) error {
-	if rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RCCheckTS {
-		return fmt.Errorf("isolation level %v is not supported: use SI or RC", rc.GetIsolationLevel())
-	}
 	read := txn.Read{
 		TS: ts, Resolved: rc.GetResolvedLocks(), Committed: rc.GetCommittedLocks(),
-		IgnoreLocks: rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
+		IgnoreLocks: rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC, CheckTS: rc.GetIsolationLevel() == kvrpcpb.IsolationLevel_RCCheckTS,
 	}
-	return s.readWith(ctx, rc, txn.Reading(ts), keys, func(snap engine.Snapshot) error { return f(snap, read) })
+	return s.waitBriefly(ctx, rc, "read", func() (*txn.KeyIsLockedError, error) {
+		err := s.readWith(ctx, rc, txn.Reading(ts), keys, func(snap engine.Snapshot) error {
+			if err := read.CheckKeys(snap, keys); err != nil {
+				return err
+			}
+			return f(snap, read)
+		})
+		locked, _ := errors.AsType[*txn.KeyIsLockedError](err)
+		return locked, err
+	})
+}
+
+// readPairs is readAt for a read that reports locks in its pairs.
+func (s *Server) readPairs(
+	ctx context.Context, rc *kvrpcpb.Context, ts uint64, keys [][]byte, f func(engine.Snapshot, txn.Read) ([]txn.Pair, error),
+) ([]*kvrpcpb.KvPair, error) {
+	var pairs []txn.Pair
+	err := s.readAt(ctx, rc, ts, keys, func(snap engine.Snapshot, read txn.Read) (err error) {
+		pairs, err = f(snap, read)
+		if locked := lockwait.ReadAwaits(pairs); err == nil && locked != nil {
+			return locked
+		}
+		return err
+	})
+	if err != nil && !errors.As(err, new(*txn.KeyIsLockedError)) {
+		return nil, err
+	}
+	return versionsToWire(pairs), nil
 }
 
 // readWith runs f on a snapshot that has every fast commit of the keys at or below the timestamp of the read. Errors: txn.TooOldError, those of

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -161,6 +162,7 @@ func (srv *testServer) lock(ctx context.Context, startTS uint64, key string, wai
 		resp, _ := srv.kv.KvPessimisticLock(ctx, &kvrpcpb.PessimisticLockRequest{
 			Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}}, PrimaryLock: []byte(key),
 			StartVersion: startTS, ForUpdateTs: startTS, LockTtl: 10000, WaitTimeout: wait,
+			Context: &kvrpcpb.Context{ResourceGroupTag: []byte("tag of " + key)},
 		})
 		answer <- resp
 	}()
@@ -170,16 +172,15 @@ func (srv *testServer) lock(ctx context.Context, startTS uint64, key string, wai
 // waiting waits until n requests wait for locks.
 func (srv *testServer) waiting(n int) {
 	require.Eventually(srv.t, func() bool {
-		srv.server.lockWaits.mu.Lock()
-		defer srv.server.lockWaits.mu.Unlock()
-		return srv.server.lockWaits.queue.Len() == n
+		info, err := srv.kv.GetLockWaitInfo(srv.ctx(), &kvrpcpb.GetLockWaitInfoRequest{})
+		return err == nil && len(info.GetEntries()) == n
 	}, testTimeout, time.Millisecond)
 }
 
 func TestRequestWaitsForALock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	srv.server.lockWaits.limit = testTimeout
+	srv.server.lockWaits.holder = testTimeout
 	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors())
 	assert.NotNil(t, (<-srv.lock(srv.ctx(), 20, "a", -1)).GetErrors()[0].GetLocked(), "no wait")
 	assert.NotNil(t, (<-srv.lock(srv.ctx(), 20, "a", 1)).GetErrors()[0].GetLocked(), "timeout")
@@ -204,7 +205,7 @@ func TestRequestWaitsForALock(t *testing.T) {
 func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	srv.server.lockWaits.limit = testTimeout
+	srv.server.lockWaits.holder = testTimeout
 	srv.prewrite(10, "a")
 	var answers []<-chan *kvrpcpb.PessimisticLockResponse
 	for i := range 5 {
@@ -220,7 +221,7 @@ func TestWokenRequestsPassTheLockOn(t *testing.T) {
 func TestDeadlockIsReported(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	srv.server.lockWaits.limit = testTimeout
+	srv.server.lockWaits.holder = testTimeout
 	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", 0)).GetErrors())
 	require.Empty(t, (<-srv.lock(srv.ctx(), 20, "b", 0)).GetErrors())
 	ctx, leave := context.WithCancel(srv.ctx())
@@ -230,6 +231,11 @@ func TestDeadlockIsReported(t *testing.T) {
 	assert.Equal(t, uint64(10), deadlock.GetLockTs())
 	assert.Equal(t, "a", string(deadlock.GetLockKey()))
 	assert.Equal(t, farm.Fingerprint64([]byte("b")), deadlock.GetDeadlockKeyHash())
+	var chain []string
+	for _, w := range deadlock.GetWaitChain() {
+		chain = append(chain, fmt.Sprintf("%d waits for %d on %s, %s", w.GetTxn(), w.GetWaitForTxn(), w.GetKey(), w.GetResourceGroupTag()))
+	}
+	assert.Equal(t, []string{"10 waits for 20 on b, tag of b", "20 waits for 10 on a, tag of a"}, chain)
 	leave()
 	<-waits
 	srv.waiting(0)
@@ -490,4 +496,48 @@ func TestReadsReturnCommitTimestampsOnRequest(t *testing.T) {
 	})
 	require.NoError(t, err)
 	assert.NotNil(t, got.GetError().GetLocked(), "a lock has no commit timestamp, so the client must resolve it")
+}
+
+func TestResolveOfNamedKeysStopsALatePrewrite(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	_, err := srv.kv.KvResolveLock(srv.ctx(), &kvrpcpb.ResolveLockRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
+	require.NoError(t, err)
+	errs := srv.prewrite(10, "a").GetErrors()
+	require.Len(t, errs, 1)
+	assert.Equal(t, kvrpcpb.WriteConflict_SelfRolledBack, errs[0].GetConflict().GetReason())
+}
+
+func TestReadsThatCheckTheirTimestampFindNewerVersions(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	srv.prewrite(10, "a")
+	srv.commit(10, 15, "a")
+	rc, a := &kvrpcpb.Context{IsolationLevel: kvrpcpb.IsolationLevel_RCCheckTS}, []byte("a")
+	for ts, want := range map[uint64]kvrpcpb.WriteConflict_Reason{14: kvrpcpb.WriteConflict_RcCheckTs, 15: 0} {
+		get, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Context: rc, Key: a, Version: ts})
+		require.NoError(t, err)
+		batch, err := srv.kv.KvBatchGet(srv.ctx(), &kvrpcpb.BatchGetRequest{Context: rc, Keys: [][]byte{a}, Version: ts})
+		require.NoError(t, err)
+		scan, err := srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Context: rc, Limit: 10, Version: ts})
+		require.NoError(t, err)
+		for _, e := range []*kvrpcpb.KeyError{get.GetError(), batch.GetError(), scan.GetError()} {
+			assert.Equal(t, want, e.GetConflict().GetReason(), "at %d", ts)
+		}
+	}
+}
+
+func TestSharedLocksAreRefusedByName(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv, a := newTestServer(t, storage, Options{}), []byte("a")
+	lock, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_SharedPessimisticLock, Key: a}}, PrimaryLock: a, StartVersion: 10, ForUpdateTs: 10,
+	})
+	require.NoError(t, err)
+	assert.Contains(t, fmt.Sprint(lock.GetErrors()), "implement the operation SharedPessimisticLock")
+	prewrite, err := srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_SharedLock, Key: a}}, PrimaryLock: a, StartVersion: 10,
+	})
+	require.NoError(t, err)
+	assert.Contains(t, fmt.Sprint(prewrite.GetErrors()), "implement the operation SharedLock")
 }

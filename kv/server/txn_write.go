@@ -10,16 +10,21 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 )
 
 // KvPrewrite locks keys with their new values. With use_async_commit or try_one_pc, the response has the commit timestamp. If
-// it is 0, the client must commit in two phases.
+// it is 0, the client must commit in two phases. It waits briefly for the locks of older transactions.
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
+	if err := checkOperations(req.GetMutations()); err != nil {
+		return nil, err
+	}
 	prewrite := txn.PrewriteRequest{
 		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), TTL: req.GetLockTtl(), TxnSize: req.GetTxnSize(),
 		MinCommitTS: req.GetMinCommitTs(), ForUpdateTS: req.GetForUpdateTs(), Retry: req.GetContext().GetIsRetryRequest(),
+		FastAssertions: req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Fast,
 		FastCommit: txn.FastCommit{
 			AsyncCommit: req.GetUseAsyncCommit(), Secondaries: req.GetSecondaries(), OnePC: req.GetTryOnePc(), MaxCommitTS: req.GetMaxCommitTs(),
 		},
@@ -41,23 +46,26 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 			prewrite.Mutations[c.GetIndex()].ForUpdateTS = c.GetExpectedForUpdateTs()
 		}
 	}
-	if prewrite.AsyncCommit || prewrite.OnePC {
-		end, err := s.fastCommits.begin(ctx, keys)
-		if err != nil {
-			return nil, err
-		}
-		defer end()
-	}
-	resp := &kvrpcpb.PrewriteResponse{}
-	err := s.execute(ctx, req.GetContext(), prewrite.Access(), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
-		result, batch, err := s.prewrite(ctx, req.GetContext(), snap, prewrite)
-		resp.MinCommitTs, resp.OnePcCommitTs = result.MinCommitTS, result.OnePCCommitTS
-		for _, locked := range result.Locked {
-			resp.Errors = append(resp.Errors, keyError(locked))
-		}
-		return batch, err
+	var result txn.Prewritten
+	err := s.waitBriefly(ctx, req.GetContext(), "prewrite", func() (_ *txn.KeyIsLockedError, err error) {
+		result, err = s.prewrite(ctx, req.GetContext(), prewrite, keys)
+		return lockwait.PrewriteAwaits(prewrite.StartTS, result), err
 	})
+	resp := &kvrpcpb.PrewriteResponse{MinCommitTs: result.MinCommitTS, OnePcCommitTs: result.OnePCCommitTS}
+	for _, locked := range result.Locked {
+		resp.Errors = append(resp.Errors, keyError(locked))
+	}
 	return resp, err
+}
+
+// checkOperations refuses shared locks and whatever else TiKV has added after CheckNotExists.
+func checkOperations(mutations []*kvrpcpb.Mutation) error {
+	for _, m := range mutations {
+		if m.GetOp() > kvrpcpb.Op_CheckNotExists {
+			return fmt.Errorf("%w: this store doesn't implement the operation %v", txn.ErrBadMutation, m.GetOp())
+		}
+	}
+	return nil
 }
 
 // operations are those that a client may send. Others become 0, which is an invalid mutation.
@@ -134,7 +142,14 @@ func (s *Server) KvCheckSecondaryLocks(
 
 // KvResolveLock ends transactions on the keys that they have locked: those of the request, or all keys of the region.
 func (s *Server) KvResolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) (*kvrpcpb.ResolveLockResponse, error) {
-	ended := map[uint64]uint64{req.GetStartVersion(): req.GetCommitVersion()}
+	start, keys := req.GetStartVersion(), req.GetKeys()
+	if len(keys) > 0 && len(req.GetTxnInfos()) == 0 {
+		return &kvrpcpb.ResolveLockResponse{}, s.execute(ctx, req.GetContext(), txn.Ending(start), keys,
+			func(snap engine.Snapshot) (*engine.Batch, error) {
+				return txn.ResolveKeys(snap, keys, start, req.GetCommitVersion())
+			})
+	}
+	ended := map[uint64]uint64{start: req.GetCommitVersion()}
 	if len(req.GetTxnInfos()) > 0 {
 		ended = map[uint64]uint64{}
 		for _, info := range req.GetTxnInfos() {
@@ -148,10 +163,10 @@ func (s *Server) KvResolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequ
 	find := func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {
 		return txn.FindLocks(snap, start, ended)
 	}
-	if keys := req.GetKeys(); len(keys) > 0 {
+	if len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.ResolveLockResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), find, resolve)
+	return &kvrpcpb.ResolveLockResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, resolve)
 }
 
 // KvTxnHeartBeat prolongs the primary lock of a transaction.
@@ -165,38 +180,25 @@ func (s *Server) KvTxnHeartBeat(ctx context.Context, req *kvrpcpb.TxnHeartBeatRe
 	return resp, err
 }
 
-// KvPessimisticLock locks keys before their transaction commits. It waits for the locks of others, at most maxLockWait, and
-// blocks no other request meanwhile.
+// KvPessimisticLock locks keys before their transaction commits. It waits for the locks of others (lockKeys), and blocks no other
+// request meanwhile.
 func (s *Server) KvPessimisticLock(
 	ctx context.Context, req *kvrpcpb.PessimisticLockRequest,
 ) (*kvrpcpb.PessimisticLockResponse, error) {
+	if err := checkOperations(req.GetMutations()); err != nil {
+		return nil, err
+	}
 	lock := txn.LockRequest{
-		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), ForUpdateTS: req.GetForUpdateTs(), TTL: req.GetLockTtl(),
+		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), ForUpdateTS: req.GetForUpdateTs(),
 		MinCommitTS: req.GetMinCommitTs(), ReturnValues: req.GetReturnValues(), OnlyIfExists: req.GetLockOnlyIfExists(),
-		Force: req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+		First: req.GetIsFirstLock(), Force: req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
 	}
 	var keys [][]byte
 	for _, m := range req.GetMutations() {
 		lock.Keys = append(lock.Keys, txn.LockKey{Key: m.GetKey(), NotExists: m.GetAssertion() == kvrpcpb.Assertion_NotExist})
 		keys = append(keys, m.GetKey())
 	}
-	var locked []txn.LockedKey
-	timeout := s.lockWaits.timeout(req.GetWaitTimeout())
-	err := s.lockKeys(ctx, lock.StartTS, timeout, func(onLocked func(*txn.KeyIsLockedError) error) error {
-		return s.execute(ctx, req.GetContext(), lock.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-			locked, batch, err = txn.LockKeys(snap, lock)
-			var other *txn.KeyIsLockedError
-			if errors.As(err, &other) {
-				if waitErr := onLocked(other); waitErr != nil {
-					return nil, waitErr
-				}
-			}
-			if err != nil {
-				return nil, err
-			}
-			return batch, checkLockedValues(locked)
-		})
-	})
+	locked, err := s.lockKeys(ctx, req, lock, keys)
 	return lockResponse(req, locked), err
 }
 

@@ -367,7 +367,7 @@ func (t *transactor) CheckSecondaryLocks(_ context.Context, keys [][]byte, start
 // Resolve implements percolator.Cluster.
 func (t *transactor) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	return t.write("resolve", keys, startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-		return txn.Resolve(snap, keys, map[uint64]uint64{startTS: commitTS})
+		return txn.ResolveKeys(snap, keys, startTS, commitTS)
 	})
 }
 

@@ -39,3 +39,44 @@ func TestBatchGetGoesOnAfterALockedKey(t *testing.T) {
 			batch-get 20 c b a x  -> c=3 b:KeyIsLocked(10) a=1`,
 	})
 }
+
+func TestResolveOfNamedKeys(t *testing.T) {
+	run(t, map[string]string{
+		"a rollback comes before the prewrite": `
+			prewrite 10 a=1       -> ok
+			resolve-keys 10 0 a b -> ok
+			records b             -> 10:rollback@10
+			prewrite 10 b=1       -> WriteConflict(SelfRolledBack, 10)`,
+		"a commit leaves keys without a lock alone": `
+			prewrite 10 a=1       -> ok
+			resolve-keys 10 15 a b -> ok
+			scan 20               -> a=1
+			records b             ->`,
+	})
+}
+
+func TestReadChecksItsTimestamp(t *testing.T) {
+	run(t, map[string]string{
+		"a newer version": `
+			prewrite 10 a=1 b=1 c=1 -> ok
+			commit 10 15 a b c    -> ok
+			prewrite 20 -b        -> ok
+			commit 20 25 b        -> ok
+			batch-get 24 a c --check-ts -> a=1 c=1
+			batch-get 24 a b --check-ts -> WriteConflict(RCCheckTS, 25)
+			batch-get 25 a b --check-ts -> a=1
+			scan 24 --check-ts --limit=1 -> a=1
+			scan 24 --check-ts --limit=2 -> WriteConflict(RCCheckTS, 25)
+			scan 24 --check-ts --to=b -> a=1
+			scan 24 --check-ts --reverse --limit=1 -> c=1
+			scan 24 --check-ts --reverse --limit=2 -> WriteConflict(RCCheckTS, 25)
+			scan 9 --check-ts --from=c -> WriteConflict(RCCheckTS, 15)`,
+		"a lock of any age that changes the value": `
+			prewrite 20 a=1 =b    -> ok
+			lock 20 20 c          -> none
+			batch-get 10 b c --check-ts ->
+			batch-get 10 a --check-ts -> WriteConflict(RCCheckTS, 0)
+			scan 30 --check-ts    -> WriteConflict(RCCheckTS, 0)
+			scan 30 --check-ts --resolved=20 ->`,
+	})
+}

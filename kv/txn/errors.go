@@ -27,6 +27,7 @@ const (
 	Optimistic          ConflictReason = 1 // the key was written since the transaction began
 	PessimisticRetry    ConflictReason = 2 // the key was written since ForUpdateTS: lock it again with a new one
 	SelfRolledBack      ConflictReason = 3 // the transaction itself was rolled back
+	RCCheckTS           ConflictReason = 4 // a read with CheckTS has met a newer record or a lock: read again with a new timestamp
 	LazyUniquenessCheck ConflictReason = 5 // as Optimistic, for a key that a pessimistic transaction did not lock
 )
 

@@ -22,6 +22,9 @@ type Read struct {
 	// "read committed").
 	IgnoreLocks bool
 
+	// CheckTS says that the client wants the newest versions, and hopes that TS still sees them: see CheckKeys and CheckRange.
+	CheckTS bool
+
 	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say when it was committed.
 	NeedCommitTS bool
 }

@@ -27,10 +27,11 @@ type LockRequest struct {
 	Keys        []LockKey
 	Primary     []byte
 	StartTS     uint64
-	ForUpdateTS uint64 // no key may have a newer version; at least StartTS
+	ForUpdateTS uint64 // no key may have a newer version
 	TTL         uint64 // milliseconds: see mvcc.Lock
 	MinCommitTS uint64
 
+	First        bool // the transaction has no lock, and asks for one key: it can't be in a deadlock
 	ReturnValues bool // return the values of the keys
 	OnlyIfExists bool // don't lock keys without a value
 
@@ -65,7 +66,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return nil, nil, err
 	}
-	if req.ForUpdateTS < req.StartTS || req.ForUpdateTS > MaxTimestamp {
+	if req.ForUpdateTS > MaxTimestamp {
 		return nil, nil, fmt.Errorf("%w: transaction %d can't lock keys as of %d", ErrBadTimestamp, req.StartTS, req.ForUpdateTS)
 	}
 	reader := mvcc.NewReader(snap)
@@ -155,7 +156,7 @@ func (req *LockRequest) lock(previous *mvcc.Lock, forUpdateTS uint64) mvcc.Lock 
 // transaction has ended there. With Force, the conflict with such a version is returned as overridden instead.
 func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) (overridden *WriteConflictError, err error) {
 	newest, found, err := reader.Newest(mvcc.NewKey(k.Key), Latest)
-	if err != nil || !found || newest.CommitTS < req.StartTS {
+	if err != nil || !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
 		return nil, err
 	}
 	outcome, _, err := reader.Outcome(mvcc.NewKey(k.Key), req.StartTS)
@@ -197,6 +198,13 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 		}
 	}
 	return batch, nil
+}
+
+// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it does so only where TiKV reads the key's
+// history anyway. That is not the case under the transaction's pessimistic lock, nor in the first request for an unchecked key.
+func (req *PrewriteRequest) asserts(t target) bool {
+	unread := req.ForUpdateTS > 0 && (t.Check == CheckLock && t.replaced != nil || t.Check == CheckNothing && !req.Retry)
+	return t.Assertion != AssertNothing && !(req.FastAssertions && unread)
 }
 
 // lockedError returns the error of a prewrite that meets the lock of another transaction. If the prewrite expected its own

@@ -14,8 +14,17 @@ func TestPessimisticLocks(t *testing.T) {
 			get 30 a              -> KeyIsLocked(10)
 			commit 10 15 a b      -> ok
 			lock 12 14 a          -> WriteConflict(PessimisticRetry, 15)
-			lock 20 19 a          -> ErrBadTimestamp
+			lock 20 latest a      -> ErrBadTimestamp
 			lock 20 25 a          -> exists`,
+		"a lock as of a time before the start": `
+			prewrite 5 a=0        -> ok
+			commit 5 8 a          -> ok
+			lock 20 7 a --values  -> WriteConflict(PessimisticRetry, 8)
+			lock 20 8 a --values  -> 0
+			prewrite 20 a?=1 --for-update=8 --one-pc -> committed at 21
+			lock 20 8 a           -> WriteConflict(PessimisticRetry, 21)
+			rollback 30 a         -> ok
+			lock 30 8 a           -> PessimisticLockRolledBack`,
 		"an older transaction locks the newest version": `
 			prewrite 20 a=1       -> ok
 			commit 20 25 a        -> ok
@@ -151,6 +160,14 @@ func TestPessimisticPrewrite(t *testing.T) {
 			commit 20 25 index row -> ok
 			prewrite 10 index=1 row?=1 --for-update=10 --assert=none -> PessimisticLockNotFound
 			prewrite 10 index=1 --for-update=10 --assert=none -> AssertionFailed(20, 25)`,
+		"fast assertions are checked where the key is read anyway": `
+			prewrite 10 a=1 --assert=exists --fast -> AssertionFailed(0, 0)
+			prewrite 10 a=1 --for-update=10 --assert=exists --fast --check -> AssertionFailed(0, 0)
+			prewrite 10 a=1 --for-update=10 --assert=exists --fast --retry -> AssertionFailed(0, 0)
+			prewrite 10 a?=1 --for-update=10 --assert=exists --fast -> AssertionFailed(0, 0)
+			lock 10 10 a          -> none
+			prewrite 10 a?=1 --for-update=10 --assert=exists -> AssertionFailed(0, 0)
+			prewrite 10 a?=1 index=1 --for-update=10 --assert=exists --fast -> ok`,
 		"late prewrites of unlocked keys": `
 			prewrite 10 a=1 --for-update=10 -> ok
 			commit 10 15 a        -> ok

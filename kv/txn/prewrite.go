@@ -56,6 +56,8 @@ type PrewriteRequest struct {
 	ForUpdateTS uint64 // of a pessimistic transaction; 0 for an optimistic one
 	Retry       bool   // the client has sent the request before
 
+	FastAssertions bool // skip the assertions that would cost a read
+
 	FastCommit // for transactions that save a round trip; the zero value is the usual commit in two phases
 }
 
@@ -68,7 +70,7 @@ type Prewritten struct {
 	MinCommitTS   uint64 // with AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two phases
 	OnePCCommitTS uint64 // with OnePC: the transaction is committed at this timestamp, or 0 if it needs two phases
 
-	aboveUnseen bool // a key has a record above ForUpdateTS: see Timestamps.Prewrite
+	aboveUnseen bool // a key has a record above the timestamps of the request: see Timestamps.Prewrite
 }
 
 // lockList collects Prewritten.Locked.
@@ -175,7 +177,7 @@ func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target,
 			return t, err
 		}
 	}
-	if m.Assertion != AssertNothing {
+	if req.asserts(t) {
 		t.assertion = checkAssertion(reader, req.StartTS, t)
 	}
 	if m.Op == OpLock {
@@ -261,7 +263,7 @@ func (req *PrewriteRequest) write(targets []target) (Prewritten, *engine.Batch, 
 		if t.existing != nil || t.Op == OpCheckNotExists {
 			continue
 		}
-		result.aboveUnseen = result.aboveUnseen || t.above > req.ForUpdateTS
+		result.aboveUnseen = result.aboveUnseen || t.above > req.ForUpdateTS && t.above >= req.MinCommitTS
 		lock := req.lock(t, result)
 		if lock.Kind == mvcc.KindPut && lock.ShortValue == nil {
 			mvcc.PutValue(batch, t.key, req.StartTS, t.Value)

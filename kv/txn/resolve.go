@@ -110,3 +110,12 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 	}
 	return batch, nil
 }
+
+// ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it back, as Rollback does: also on keys
+// without its lock, where a late prewrite then fails. Errors: those of Resolve and Rollback.
+func ResolveKeys(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
+	if commitTS == 0 {
+		return Rollback(snap, keys, startTS)
+	}
+	return Resolve(snap, keys, map[uint64]uint64{startTS: commitTS})
+}

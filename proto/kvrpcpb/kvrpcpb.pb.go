@@ -29,6 +29,7 @@ import (
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
+	deadlock "tinykv/proto/deadlock"
 	errorpb "tinykv/proto/errorpb"
 	metapb "tinykv/proto/metapb"
 	unsafe "unsafe"
@@ -212,6 +213,10 @@ const (
 	Op_PessimisticLock Op = 5
 	// Locks nothing and writes nothing; fails with AlreadyExist if the key exists.
 	Op_CheckNotExists Op = 6
+	// As Lock, but several transactions may have it at once. Refused.
+	Op_SharedLock Op = 7
+	// As PessimisticLock, but several transactions may have it at once. Refused.
+	Op_SharedPessimisticLock Op = 8
 )
 
 // Enum value maps for Op.
@@ -224,15 +229,19 @@ var (
 		4: "Insert",
 		5: "PessimisticLock",
 		6: "CheckNotExists",
+		7: "SharedLock",
+		8: "SharedPessimisticLock",
 	}
 	Op_value = map[string]int32{
-		"Put":             0,
-		"Del":             1,
-		"Lock":            2,
-		"Rollback":        3,
-		"Insert":          4,
-		"PessimisticLock": 5,
-		"CheckNotExists":  6,
+		"Put":                   0,
+		"Del":                   1,
+		"Lock":                  2,
+		"Rollback":              3,
+		"Insert":                4,
+		"PessimisticLock":       5,
+		"CheckNotExists":        6,
+		"SharedLock":            7,
+		"SharedPessimisticLock": 8,
 	}
 )
 
@@ -679,6 +688,8 @@ type Context struct {
 	// Any replica may serve this read without contacting the leader, if the replica's safe timestamp has passed the read's
 	// timestamp.
 	StaleRead bool `protobuf:"varint,17,opt,name=stale_read,json=staleRead,proto3" json:"stale_read,omitempty"`
+	// Any bytes. They come back in reports about the request's wait for a lock; TiDB finds the SQL statement by them.
+	ResourceGroupTag []byte `protobuf:"bytes,18,opt,name=resource_group_tag,json=resourceGroupTag,proto3" json:"resource_group_tag,omitempty"`
 	// The client sent this request before, and it may already have been executed. The server must not report the writes of the
 	// earlier attempt as a conflict.
 	IsRetryRequest bool `protobuf:"varint,20,opt,name=is_retry_request,json=isRetryRequest,proto3" json:"is_retry_request,omitempty"`
@@ -786,6 +797,13 @@ func (x *Context) GetStaleRead() bool {
 		return x.StaleRead
 	}
 	return false
+}
+
+func (x *Context) GetResourceGroupTag() []byte {
+	if x != nil {
+		return x.ResourceGroupTag
+	}
+	return nil
 }
 
 func (x *Context) GetIsRetryRequest() bool {
@@ -5566,6 +5584,8 @@ type Deadlock struct {
 	LockKey []byte `protobuf:"bytes,2,opt,name=lock_key,json=lockKey,proto3" json:"lock_key,omitempty"`
 	// Hash of the key that closes the cycle.
 	DeadlockKeyHash uint64 `protobuf:"varint,3,opt,name=deadlock_key_hash,json=deadlockKeyHash,proto3" json:"deadlock_key_hash,omitempty"`
+	// All waits of the cycle, each for the transaction of the next one. The last is that of the request.
+	WaitChain []*deadlock.WaitForEntry `protobuf:"bytes,4,rep,name=wait_chain,json=waitChain,proto3" json:"wait_chain,omitempty"`
 	// The key that closes the cycle.
 	DeadlockKey   []byte `protobuf:"bytes,5,opt,name=deadlock_key,json=deadlockKey,proto3" json:"deadlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5621,6 +5641,13 @@ func (x *Deadlock) GetDeadlockKeyHash() uint64 {
 		return x.DeadlockKeyHash
 	}
 	return 0
+}
+
+func (x *Deadlock) GetWaitChain() []*deadlock.WaitForEntry {
+	if x != nil {
+		return x.WaitChain
+	}
+	return nil
 }
 
 func (x *Deadlock) GetDeadlockKey() []byte {
@@ -7112,6 +7139,116 @@ func (x *MvccValue) GetValue() []byte {
 	return nil
 }
 
+// Asks a store which requests wait for pessimistic locks.
+type GetLockWaitInfoRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ignored: the request is about the whole store.
+	Context       *Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLockWaitInfoRequest) Reset() {
+	*x = GetLockWaitInfoRequest{}
+	mi := &file_kvrpcpb_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLockWaitInfoRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLockWaitInfoRequest) ProtoMessage() {}
+
+func (x *GetLockWaitInfoRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_kvrpcpb_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLockWaitInfoRequest.ProtoReflect.Descriptor instead.
+func (*GetLockWaitInfoRequest) Descriptor() ([]byte, []int) {
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *GetLockWaitInfoRequest) GetContext() *Context {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
+// The requests that wait for pessimistic locks.
+type GetLockWaitInfoResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the store can't serve the request; see errorpb.
+	RegionError *errorpb.Error `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	// Why the request failed.
+	Error string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// The waits, in the order in which they began.
+	Entries       []*deadlock.WaitForEntry `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLockWaitInfoResponse) Reset() {
+	*x = GetLockWaitInfoResponse{}
+	mi := &file_kvrpcpb_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLockWaitInfoResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLockWaitInfoResponse) ProtoMessage() {}
+
+func (x *GetLockWaitInfoResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_kvrpcpb_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLockWaitInfoResponse.ProtoReflect.Descriptor instead.
+func (*GetLockWaitInfoResponse) Descriptor() ([]byte, []int) {
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *GetLockWaitInfoResponse) GetRegionError() *errorpb.Error {
+	if x != nil {
+		return x.RegionError
+	}
+	return nil
+}
+
+func (x *GetLockWaitInfoResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *GetLockWaitInfoResponse) GetEntries() []*deadlock.WaitForEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 // Asks for the store's slow score.
 type GetHealthFeedbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7123,7 +7260,7 @@ type GetHealthFeedbackRequest struct {
 
 func (x *GetHealthFeedbackRequest) Reset() {
 	*x = GetHealthFeedbackRequest{}
-	mi := &file_kvrpcpb_proto_msgTypes[86]
+	mi := &file_kvrpcpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7135,7 +7272,7 @@ func (x *GetHealthFeedbackRequest) String() string {
 func (*GetHealthFeedbackRequest) ProtoMessage() {}
 
 func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_kvrpcpb_proto_msgTypes[86]
+	mi := &file_kvrpcpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7148,7 +7285,7 @@ func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{86}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *GetHealthFeedbackRequest) GetContext() *Context {
@@ -7171,7 +7308,7 @@ type GetHealthFeedbackResponse struct {
 
 func (x *GetHealthFeedbackResponse) Reset() {
 	*x = GetHealthFeedbackResponse{}
-	mi := &file_kvrpcpb_proto_msgTypes[87]
+	mi := &file_kvrpcpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7183,7 +7320,7 @@ func (x *GetHealthFeedbackResponse) String() string {
 func (*GetHealthFeedbackResponse) ProtoMessage() {}
 
 func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_kvrpcpb_proto_msgTypes[87]
+	mi := &file_kvrpcpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7196,7 +7333,7 @@ func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{87}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetHealthFeedbackResponse) GetRegionError() *errorpb.Error {
@@ -7228,7 +7365,7 @@ type HealthFeedback struct {
 
 func (x *HealthFeedback) Reset() {
 	*x = HealthFeedback{}
-	mi := &file_kvrpcpb_proto_msgTypes[88]
+	mi := &file_kvrpcpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7240,7 +7377,7 @@ func (x *HealthFeedback) String() string {
 func (*HealthFeedback) ProtoMessage() {}
 
 func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_kvrpcpb_proto_msgTypes[88]
+	mi := &file_kvrpcpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7253,7 +7390,7 @@ func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthFeedback.ProtoReflect.Descriptor instead.
 func (*HealthFeedback) Descriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{88}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HealthFeedback) GetStoreId() uint64 {
@@ -7290,7 +7427,7 @@ type PrewriteRequest_ForUpdateTSConstraint struct {
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) Reset() {
 	*x = PrewriteRequest_ForUpdateTSConstraint{}
-	mi := &file_kvrpcpb_proto_msgTypes[89]
+	mi := &file_kvrpcpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7302,7 +7439,7 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) String() string {
 func (*PrewriteRequest_ForUpdateTSConstraint) ProtoMessage() {}
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_kvrpcpb_proto_msgTypes[89]
+	mi := &file_kvrpcpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7473,7 @@ var File_kvrpcpb_proto protoreflect.FileDescriptor
 
 const file_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
-	"\rkvrpcpb.proto\x12\akvrpcpb\x1a\rerrorpb.proto\x1a\fmetapb.proto\"\xb5\x05\n" +
+	"\rkvrpcpb.proto\x12\akvrpcpb\x1a\x0edeadlock.proto\x1a\rerrorpb.proto\x1a\fmetapb.proto\"\xdd\x05\n" +
 	"\aContext\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x126\n" +
 	"\fregion_epoch\x18\x02 \x01(\v2\x13.metapb.RegionEpochR\vregionEpoch\x12 \n" +
@@ -7347,7 +7484,8 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\x0eresolved_locks\x18\r \x03(\x04R\rresolvedLocks\x129\n" +
 	"\x19max_execution_duration_ms\x18\x0e \x01(\x04R\x16maxExecutionDurationMs\x12\x1d\n" +
 	"\n" +
-	"stale_read\x18\x11 \x01(\bR\tstaleRead\x12(\n" +
+	"stale_read\x18\x11 \x01(\bR\tstaleRead\x12,\n" +
+	"\x12resource_group_tag\x18\x12 \x01(\fR\x10resourceGroupTag\x12(\n" +
 	"\x10is_retry_request\x18\x14 \x01(\bR\x0eisRetryRequest\x124\n" +
 	"\vapi_version\x18\x15 \x01(\x0e2\x13.kvrpcpb.APIVersionR\n" +
 	"apiVersion\x12'\n" +
@@ -7356,7 +7494,7 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18# \x01(\x04R\tclusterIdJ\x04\b\x06\x10\aJ\x04\b\b\x10\tJ\x04\b\t\x10\n" +
 	"J\x04\b\n" +
-	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x12\x10\x13J\x04\b\x13\x10\x14J\x04\b\x17\x10\x18J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1c\x10\x1dJ\x04\b \x10!J\x04\b!\x10\"J\x04\b\"\x10#J\x04\b\x04\x10\x05J\x04\b\x1a\x10\x1b\"@\n" +
+	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14J\x04\b\x17\x10\x18J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1c\x10\x1dJ\x04\b \x10!J\x04\b!\x10\"J\x04\b\"\x10#J\x04\b\x04\x10\x05J\x04\b\x1a\x10\x1b\"@\n" +
 	"\bKeyRange\x12\x1b\n" +
 	"\tstart_key\x18\x01 \x01(\fR\bstartKey\x12\x17\n" +
 	"\aend_key\x18\x02 \x01(\fR\x06endKey\"v\n" +
@@ -7720,12 +7858,14 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\tRcCheckTs\x10\x04\x12\x17\n" +
 	"\x13LazyUniquenessCheck\x10\x05\" \n" +
 	"\fAlreadyExist\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key\"\x93\x01\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\"\xc4\x01\n" +
 	"\bDeadlock\x12\x17\n" +
 	"\alock_ts\x18\x01 \x01(\x04R\x06lockTs\x12\x19\n" +
 	"\block_key\x18\x02 \x01(\fR\alockKey\x12*\n" +
-	"\x11deadlock_key_hash\x18\x03 \x01(\x04R\x0fdeadlockKeyHash\x12!\n" +
-	"\fdeadlock_key\x18\x05 \x01(\fR\vdeadlockKeyJ\x04\b\x04\x10\x05\"\x92\x01\n" +
+	"\x11deadlock_key_hash\x18\x03 \x01(\x04R\x0fdeadlockKeyHash\x125\n" +
+	"\n" +
+	"wait_chain\x18\x04 \x03(\v2\x16.deadlock.WaitForEntryR\twaitChain\x12!\n" +
+	"\fdeadlock_key\x18\x05 \x01(\fR\vdeadlockKey\"\x92\x01\n" +
 	"\x0fCommitTsExpired\x12\x19\n" +
 	"\bstart_ts\x18\x01 \x01(\x04R\astartTs\x12.\n" +
 	"\x13attempted_commit_ts\x18\x02 \x01(\x04R\x11attemptedCommitTs\x12\x10\n" +
@@ -7828,7 +7968,13 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\"<\n" +
 	"\tMvccValue\x12\x19\n" +
 	"\bstart_ts\x18\x01 \x01(\x04R\astartTs\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"F\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"D\n" +
+	"\x16GetLockWaitInfoRequest\x12*\n" +
+	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\"\x94\x01\n" +
+	"\x17GetLockWaitInfoResponse\x121\n" +
+	"\fregion_error\x18\x01 \x01(\v2\x0e.errorpb.ErrorR\vregionError\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
+	"\aentries\x18\x03 \x03(\v2\x16.deadlock.WaitForEntryR\aentries\"F\n" +
 	"\x18GetHealthFeedbackRequest\x12*\n" +
 	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\"\x90\x01\n" +
 	"\x19GetHealthFeedbackResponse\x121\n" +
@@ -7849,7 +7995,7 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\x05V1TTL\x10\x01\x12\x06\n" +
 	"\x02V2\x10\x02*\"\n" +
 	"\x11ChecksumAlgorithm\x12\r\n" +
-	"\tCrc64_Xor\x10\x00*c\n" +
+	"\tCrc64_Xor\x10\x00*\x8e\x01\n" +
 	"\x02Op\x12\a\n" +
 	"\x03Put\x10\x00\x12\a\n" +
 	"\x03Del\x10\x01\x12\b\n" +
@@ -7858,7 +8004,10 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
 	"\x06Insert\x10\x04\x12\x13\n" +
 	"\x0fPessimisticLock\x10\x05\x12\x12\n" +
-	"\x0eCheckNotExists\x10\x06*.\n" +
+	"\x0eCheckNotExists\x10\x06\x12\x0e\n" +
+	"\n" +
+	"SharedLock\x10\a\x12\x19\n" +
+	"\x15SharedPessimisticLock\x10\b*.\n" +
 	"\tAssertion\x12\b\n" +
 	"\x04None\x10\x00\x12\t\n" +
 	"\x05Exist\x10\x01\x12\f\n" +
@@ -7896,7 +8045,7 @@ func file_kvrpcpb_proto_rawDescGZIP() []byte {
 }
 
 var file_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
-var file_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_kvrpcpb_proto_goTypes = []any{
 	(IsolationLevel)(0),                           // 0: kvrpcpb.IsolationLevel
 	(APIVersion)(0),                               // 1: kvrpcpb.APIVersion
@@ -7995,61 +8144,64 @@ var file_kvrpcpb_proto_goTypes = []any{
 	(*MvccLock)(nil),                              // 94: kvrpcpb.MvccLock
 	(*MvccWrite)(nil),                             // 95: kvrpcpb.MvccWrite
 	(*MvccValue)(nil),                             // 96: kvrpcpb.MvccValue
-	(*GetHealthFeedbackRequest)(nil),              // 97: kvrpcpb.GetHealthFeedbackRequest
-	(*GetHealthFeedbackResponse)(nil),             // 98: kvrpcpb.GetHealthFeedbackResponse
-	(*HealthFeedback)(nil),                        // 99: kvrpcpb.HealthFeedback
-	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 100: kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	(*metapb.RegionEpoch)(nil),                    // 101: metapb.RegionEpoch
-	(*metapb.Peer)(nil),                           // 102: metapb.Peer
-	(*errorpb.Error)(nil),                         // 103: errorpb.Error
-	(*metapb.Region)(nil),                         // 104: metapb.Region
+	(*GetLockWaitInfoRequest)(nil),                // 97: kvrpcpb.GetLockWaitInfoRequest
+	(*GetLockWaitInfoResponse)(nil),               // 98: kvrpcpb.GetLockWaitInfoResponse
+	(*GetHealthFeedbackRequest)(nil),              // 99: kvrpcpb.GetHealthFeedbackRequest
+	(*GetHealthFeedbackResponse)(nil),             // 100: kvrpcpb.GetHealthFeedbackResponse
+	(*HealthFeedback)(nil),                        // 101: kvrpcpb.HealthFeedback
+	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 102: kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	(*metapb.RegionEpoch)(nil),                    // 103: metapb.RegionEpoch
+	(*metapb.Peer)(nil),                           // 104: metapb.Peer
+	(*errorpb.Error)(nil),                         // 105: errorpb.Error
+	(*deadlock.WaitForEntry)(nil),                 // 106: deadlock.WaitForEntry
+	(*metapb.Region)(nil),                         // 107: metapb.Region
 }
 var file_kvrpcpb_proto_depIdxs = []int32{
-	101, // 0: kvrpcpb.Context.region_epoch:type_name -> metapb.RegionEpoch
-	102, // 1: kvrpcpb.Context.peer:type_name -> metapb.Peer
+	103, // 0: kvrpcpb.Context.region_epoch:type_name -> metapb.RegionEpoch
+	104, // 1: kvrpcpb.Context.peer:type_name -> metapb.Peer
 	0,   // 2: kvrpcpb.Context.isolation_level:type_name -> kvrpcpb.IsolationLevel
 	1,   // 3: kvrpcpb.Context.api_version:type_name -> kvrpcpb.APIVersion
 	70,  // 4: kvrpcpb.KvPair.error:type_name -> kvrpcpb.KeyError
 	11,  // 5: kvrpcpb.RawGetRequest.context:type_name -> kvrpcpb.Context
-	103, // 6: kvrpcpb.RawGetResponse.region_error:type_name -> errorpb.Error
+	105, // 6: kvrpcpb.RawGetResponse.region_error:type_name -> errorpb.Error
 	11,  // 7: kvrpcpb.RawBatchGetRequest.context:type_name -> kvrpcpb.Context
-	103, // 8: kvrpcpb.RawBatchGetResponse.region_error:type_name -> errorpb.Error
+	105, // 8: kvrpcpb.RawBatchGetResponse.region_error:type_name -> errorpb.Error
 	13,  // 9: kvrpcpb.RawBatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
 	11,  // 10: kvrpcpb.RawPutRequest.context:type_name -> kvrpcpb.Context
-	103, // 11: kvrpcpb.RawPutResponse.region_error:type_name -> errorpb.Error
+	105, // 11: kvrpcpb.RawPutResponse.region_error:type_name -> errorpb.Error
 	11,  // 12: kvrpcpb.RawBatchPutRequest.context:type_name -> kvrpcpb.Context
 	13,  // 13: kvrpcpb.RawBatchPutRequest.pairs:type_name -> kvrpcpb.KvPair
-	103, // 14: kvrpcpb.RawBatchPutResponse.region_error:type_name -> errorpb.Error
+	105, // 14: kvrpcpb.RawBatchPutResponse.region_error:type_name -> errorpb.Error
 	11,  // 15: kvrpcpb.RawDeleteRequest.context:type_name -> kvrpcpb.Context
-	103, // 16: kvrpcpb.RawDeleteResponse.region_error:type_name -> errorpb.Error
+	105, // 16: kvrpcpb.RawDeleteResponse.region_error:type_name -> errorpb.Error
 	11,  // 17: kvrpcpb.RawBatchDeleteRequest.context:type_name -> kvrpcpb.Context
-	103, // 18: kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> errorpb.Error
+	105, // 18: kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> errorpb.Error
 	11,  // 19: kvrpcpb.RawScanRequest.context:type_name -> kvrpcpb.Context
-	103, // 20: kvrpcpb.RawScanResponse.region_error:type_name -> errorpb.Error
+	105, // 20: kvrpcpb.RawScanResponse.region_error:type_name -> errorpb.Error
 	13,  // 21: kvrpcpb.RawScanResponse.kvs:type_name -> kvrpcpb.KvPair
 	11,  // 22: kvrpcpb.RawBatchScanRequest.context:type_name -> kvrpcpb.Context
 	12,  // 23: kvrpcpb.RawBatchScanRequest.ranges:type_name -> kvrpcpb.KeyRange
-	103, // 24: kvrpcpb.RawBatchScanResponse.region_error:type_name -> errorpb.Error
+	105, // 24: kvrpcpb.RawBatchScanResponse.region_error:type_name -> errorpb.Error
 	13,  // 25: kvrpcpb.RawBatchScanResponse.kvs:type_name -> kvrpcpb.KvPair
 	11,  // 26: kvrpcpb.RawDeleteRangeRequest.context:type_name -> kvrpcpb.Context
-	103, // 27: kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> errorpb.Error
+	105, // 27: kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> errorpb.Error
 	11,  // 28: kvrpcpb.RawGetKeyTTLRequest.context:type_name -> kvrpcpb.Context
-	103, // 29: kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> errorpb.Error
+	105, // 29: kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> errorpb.Error
 	11,  // 30: kvrpcpb.RawCASRequest.context:type_name -> kvrpcpb.Context
-	103, // 31: kvrpcpb.RawCASResponse.region_error:type_name -> errorpb.Error
+	105, // 31: kvrpcpb.RawCASResponse.region_error:type_name -> errorpb.Error
 	11,  // 32: kvrpcpb.RawChecksumRequest.context:type_name -> kvrpcpb.Context
 	2,   // 33: kvrpcpb.RawChecksumRequest.algorithm:type_name -> kvrpcpb.ChecksumAlgorithm
 	12,  // 34: kvrpcpb.RawChecksumRequest.ranges:type_name -> kvrpcpb.KeyRange
-	103, // 35: kvrpcpb.RawChecksumResponse.region_error:type_name -> errorpb.Error
+	105, // 35: kvrpcpb.RawChecksumResponse.region_error:type_name -> errorpb.Error
 	11,  // 36: kvrpcpb.GetRequest.context:type_name -> kvrpcpb.Context
-	103, // 37: kvrpcpb.GetResponse.region_error:type_name -> errorpb.Error
+	105, // 37: kvrpcpb.GetResponse.region_error:type_name -> errorpb.Error
 	70,  // 38: kvrpcpb.GetResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 39: kvrpcpb.BatchGetRequest.context:type_name -> kvrpcpb.Context
-	103, // 40: kvrpcpb.BatchGetResponse.region_error:type_name -> errorpb.Error
+	105, // 40: kvrpcpb.BatchGetResponse.region_error:type_name -> errorpb.Error
 	13,  // 41: kvrpcpb.BatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
 	70,  // 42: kvrpcpb.BatchGetResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 43: kvrpcpb.ScanRequest.context:type_name -> kvrpcpb.Context
-	103, // 44: kvrpcpb.ScanResponse.region_error:type_name -> errorpb.Error
+	105, // 44: kvrpcpb.ScanResponse.region_error:type_name -> errorpb.Error
 	13,  // 45: kvrpcpb.ScanResponse.pairs:type_name -> kvrpcpb.KvPair
 	70,  // 46: kvrpcpb.ScanResponse.error:type_name -> kvrpcpb.KeyError
 	3,   // 47: kvrpcpb.Mutation.op:type_name -> kvrpcpb.Op
@@ -8058,46 +8210,46 @@ var file_kvrpcpb_proto_depIdxs = []int32{
 	44,  // 50: kvrpcpb.PrewriteRequest.mutations:type_name -> kvrpcpb.Mutation
 	9,   // 51: kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> kvrpcpb.PrewriteRequest.PessimisticAction
 	5,   // 52: kvrpcpb.PrewriteRequest.assertion_level:type_name -> kvrpcpb.AssertionLevel
-	100, // 53: kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	103, // 54: kvrpcpb.PrewriteResponse.region_error:type_name -> errorpb.Error
+	102, // 53: kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	105, // 54: kvrpcpb.PrewriteResponse.region_error:type_name -> errorpb.Error
 	70,  // 55: kvrpcpb.PrewriteResponse.errors:type_name -> kvrpcpb.KeyError
 	11,  // 56: kvrpcpb.CommitRequest.context:type_name -> kvrpcpb.Context
-	103, // 57: kvrpcpb.CommitResponse.region_error:type_name -> errorpb.Error
+	105, // 57: kvrpcpb.CommitResponse.region_error:type_name -> errorpb.Error
 	70,  // 58: kvrpcpb.CommitResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 59: kvrpcpb.BatchRollbackRequest.context:type_name -> kvrpcpb.Context
-	103, // 60: kvrpcpb.BatchRollbackResponse.region_error:type_name -> errorpb.Error
+	105, // 60: kvrpcpb.BatchRollbackResponse.region_error:type_name -> errorpb.Error
 	70,  // 61: kvrpcpb.BatchRollbackResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 62: kvrpcpb.CleanupRequest.context:type_name -> kvrpcpb.Context
-	103, // 63: kvrpcpb.CleanupResponse.region_error:type_name -> errorpb.Error
+	105, // 63: kvrpcpb.CleanupResponse.region_error:type_name -> errorpb.Error
 	70,  // 64: kvrpcpb.CleanupResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 65: kvrpcpb.PessimisticLockRequest.context:type_name -> kvrpcpb.Context
 	44,  // 66: kvrpcpb.PessimisticLockRequest.mutations:type_name -> kvrpcpb.Mutation
 	6,   // 67: kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> kvrpcpb.PessimisticLockWakeUpMode
 	7,   // 68: kvrpcpb.PessimisticLockKeyResult.type:type_name -> kvrpcpb.PessimisticLockKeyResultType
-	103, // 69: kvrpcpb.PessimisticLockResponse.region_error:type_name -> errorpb.Error
+	105, // 69: kvrpcpb.PessimisticLockResponse.region_error:type_name -> errorpb.Error
 	70,  // 70: kvrpcpb.PessimisticLockResponse.errors:type_name -> kvrpcpb.KeyError
 	54,  // 71: kvrpcpb.PessimisticLockResponse.results:type_name -> kvrpcpb.PessimisticLockKeyResult
 	11,  // 72: kvrpcpb.PessimisticRollbackRequest.context:type_name -> kvrpcpb.Context
-	103, // 73: kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> errorpb.Error
+	105, // 73: kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> errorpb.Error
 	70,  // 74: kvrpcpb.PessimisticRollbackResponse.errors:type_name -> kvrpcpb.KeyError
 	11,  // 75: kvrpcpb.TxnHeartBeatRequest.context:type_name -> kvrpcpb.Context
-	103, // 76: kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> errorpb.Error
+	105, // 76: kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> errorpb.Error
 	70,  // 77: kvrpcpb.TxnHeartBeatResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 78: kvrpcpb.CheckTxnStatusRequest.context:type_name -> kvrpcpb.Context
-	103, // 79: kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> errorpb.Error
+	105, // 79: kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> errorpb.Error
 	70,  // 80: kvrpcpb.CheckTxnStatusResponse.error:type_name -> kvrpcpb.KeyError
 	8,   // 81: kvrpcpb.CheckTxnStatusResponse.action:type_name -> kvrpcpb.Action
 	69,  // 82: kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> kvrpcpb.LockInfo
 	11,  // 83: kvrpcpb.CheckSecondaryLocksRequest.context:type_name -> kvrpcpb.Context
-	103, // 84: kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> errorpb.Error
+	105, // 84: kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> errorpb.Error
 	70,  // 85: kvrpcpb.CheckSecondaryLocksResponse.error:type_name -> kvrpcpb.KeyError
 	69,  // 86: kvrpcpb.CheckSecondaryLocksResponse.locks:type_name -> kvrpcpb.LockInfo
 	11,  // 87: kvrpcpb.ResolveLockRequest.context:type_name -> kvrpcpb.Context
 	65,  // 88: kvrpcpb.ResolveLockRequest.txn_infos:type_name -> kvrpcpb.TxnInfo
-	103, // 89: kvrpcpb.ResolveLockResponse.region_error:type_name -> errorpb.Error
+	105, // 89: kvrpcpb.ResolveLockResponse.region_error:type_name -> errorpb.Error
 	70,  // 90: kvrpcpb.ResolveLockResponse.error:type_name -> kvrpcpb.KeyError
 	11,  // 91: kvrpcpb.ScanLockRequest.context:type_name -> kvrpcpb.Context
-	103, // 92: kvrpcpb.ScanLockResponse.region_error:type_name -> errorpb.Error
+	105, // 92: kvrpcpb.ScanLockResponse.region_error:type_name -> errorpb.Error
 	70,  // 93: kvrpcpb.ScanLockResponse.error:type_name -> kvrpcpb.KeyError
 	69,  // 94: kvrpcpb.ScanLockResponse.locks:type_name -> kvrpcpb.LockInfo
 	3,   // 95: kvrpcpb.LockInfo.lock_type:type_name -> kvrpcpb.Op
@@ -8111,41 +8263,45 @@ var file_kvrpcpb_proto_depIdxs = []int32{
 	77,  // 103: kvrpcpb.KeyError.assertion_failed:type_name -> kvrpcpb.AssertionFailed
 	78,  // 104: kvrpcpb.KeyError.primary_mismatch:type_name -> kvrpcpb.PrimaryMismatch
 	10,  // 105: kvrpcpb.WriteConflict.reason:type_name -> kvrpcpb.WriteConflict.Reason
-	4,   // 106: kvrpcpb.AssertionFailed.assertion:type_name -> kvrpcpb.Assertion
-	69,  // 107: kvrpcpb.PrimaryMismatch.lock_info:type_name -> kvrpcpb.LockInfo
-	11,  // 108: kvrpcpb.GCRequest.context:type_name -> kvrpcpb.Context
-	103, // 109: kvrpcpb.GCResponse.region_error:type_name -> errorpb.Error
-	70,  // 110: kvrpcpb.GCResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 111: kvrpcpb.DeleteRangeRequest.context:type_name -> kvrpcpb.Context
-	103, // 112: kvrpcpb.DeleteRangeResponse.region_error:type_name -> errorpb.Error
-	11,  // 113: kvrpcpb.UnsafeDestroyRangeRequest.context:type_name -> kvrpcpb.Context
-	103, // 114: kvrpcpb.UnsafeDestroyRangeResponse.region_error:type_name -> errorpb.Error
-	12,  // 115: kvrpcpb.StoreSafeTSRequest.key_range:type_name -> kvrpcpb.KeyRange
-	11,  // 116: kvrpcpb.SplitRegionRequest.context:type_name -> kvrpcpb.Context
-	103, // 117: kvrpcpb.SplitRegionResponse.region_error:type_name -> errorpb.Error
-	104, // 118: kvrpcpb.SplitRegionResponse.left:type_name -> metapb.Region
-	104, // 119: kvrpcpb.SplitRegionResponse.right:type_name -> metapb.Region
-	104, // 120: kvrpcpb.SplitRegionResponse.regions:type_name -> metapb.Region
-	70,  // 121: kvrpcpb.SplitRegionResponse.errors:type_name -> kvrpcpb.KeyError
-	11,  // 122: kvrpcpb.MvccGetByKeyRequest.context:type_name -> kvrpcpb.Context
-	103, // 123: kvrpcpb.MvccGetByKeyResponse.region_error:type_name -> errorpb.Error
-	93,  // 124: kvrpcpb.MvccGetByKeyResponse.info:type_name -> kvrpcpb.MvccInfo
-	11,  // 125: kvrpcpb.MvccGetByStartTsRequest.context:type_name -> kvrpcpb.Context
-	103, // 126: kvrpcpb.MvccGetByStartTsResponse.region_error:type_name -> errorpb.Error
-	93,  // 127: kvrpcpb.MvccGetByStartTsResponse.info:type_name -> kvrpcpb.MvccInfo
-	94,  // 128: kvrpcpb.MvccInfo.lock:type_name -> kvrpcpb.MvccLock
-	95,  // 129: kvrpcpb.MvccInfo.writes:type_name -> kvrpcpb.MvccWrite
-	96,  // 130: kvrpcpb.MvccInfo.values:type_name -> kvrpcpb.MvccValue
-	3,   // 131: kvrpcpb.MvccLock.type:type_name -> kvrpcpb.Op
-	3,   // 132: kvrpcpb.MvccWrite.type:type_name -> kvrpcpb.Op
-	11,  // 133: kvrpcpb.GetHealthFeedbackRequest.context:type_name -> kvrpcpb.Context
-	103, // 134: kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> errorpb.Error
-	99,  // 135: kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> kvrpcpb.HealthFeedback
-	136, // [136:136] is the sub-list for method output_type
-	136, // [136:136] is the sub-list for method input_type
-	136, // [136:136] is the sub-list for extension type_name
-	136, // [136:136] is the sub-list for extension extendee
-	0,   // [0:136] is the sub-list for field type_name
+	106, // 106: kvrpcpb.Deadlock.wait_chain:type_name -> deadlock.WaitForEntry
+	4,   // 107: kvrpcpb.AssertionFailed.assertion:type_name -> kvrpcpb.Assertion
+	69,  // 108: kvrpcpb.PrimaryMismatch.lock_info:type_name -> kvrpcpb.LockInfo
+	11,  // 109: kvrpcpb.GCRequest.context:type_name -> kvrpcpb.Context
+	105, // 110: kvrpcpb.GCResponse.region_error:type_name -> errorpb.Error
+	70,  // 111: kvrpcpb.GCResponse.error:type_name -> kvrpcpb.KeyError
+	11,  // 112: kvrpcpb.DeleteRangeRequest.context:type_name -> kvrpcpb.Context
+	105, // 113: kvrpcpb.DeleteRangeResponse.region_error:type_name -> errorpb.Error
+	11,  // 114: kvrpcpb.UnsafeDestroyRangeRequest.context:type_name -> kvrpcpb.Context
+	105, // 115: kvrpcpb.UnsafeDestroyRangeResponse.region_error:type_name -> errorpb.Error
+	12,  // 116: kvrpcpb.StoreSafeTSRequest.key_range:type_name -> kvrpcpb.KeyRange
+	11,  // 117: kvrpcpb.SplitRegionRequest.context:type_name -> kvrpcpb.Context
+	105, // 118: kvrpcpb.SplitRegionResponse.region_error:type_name -> errorpb.Error
+	107, // 119: kvrpcpb.SplitRegionResponse.left:type_name -> metapb.Region
+	107, // 120: kvrpcpb.SplitRegionResponse.right:type_name -> metapb.Region
+	107, // 121: kvrpcpb.SplitRegionResponse.regions:type_name -> metapb.Region
+	70,  // 122: kvrpcpb.SplitRegionResponse.errors:type_name -> kvrpcpb.KeyError
+	11,  // 123: kvrpcpb.MvccGetByKeyRequest.context:type_name -> kvrpcpb.Context
+	105, // 124: kvrpcpb.MvccGetByKeyResponse.region_error:type_name -> errorpb.Error
+	93,  // 125: kvrpcpb.MvccGetByKeyResponse.info:type_name -> kvrpcpb.MvccInfo
+	11,  // 126: kvrpcpb.MvccGetByStartTsRequest.context:type_name -> kvrpcpb.Context
+	105, // 127: kvrpcpb.MvccGetByStartTsResponse.region_error:type_name -> errorpb.Error
+	93,  // 128: kvrpcpb.MvccGetByStartTsResponse.info:type_name -> kvrpcpb.MvccInfo
+	94,  // 129: kvrpcpb.MvccInfo.lock:type_name -> kvrpcpb.MvccLock
+	95,  // 130: kvrpcpb.MvccInfo.writes:type_name -> kvrpcpb.MvccWrite
+	96,  // 131: kvrpcpb.MvccInfo.values:type_name -> kvrpcpb.MvccValue
+	3,   // 132: kvrpcpb.MvccLock.type:type_name -> kvrpcpb.Op
+	3,   // 133: kvrpcpb.MvccWrite.type:type_name -> kvrpcpb.Op
+	11,  // 134: kvrpcpb.GetLockWaitInfoRequest.context:type_name -> kvrpcpb.Context
+	105, // 135: kvrpcpb.GetLockWaitInfoResponse.region_error:type_name -> errorpb.Error
+	106, // 136: kvrpcpb.GetLockWaitInfoResponse.entries:type_name -> deadlock.WaitForEntry
+	11,  // 137: kvrpcpb.GetHealthFeedbackRequest.context:type_name -> kvrpcpb.Context
+	105, // 138: kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> errorpb.Error
+	101, // 139: kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> kvrpcpb.HealthFeedback
+	140, // [140:140] is the sub-list for method output_type
+	140, // [140:140] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_kvrpcpb_proto_init() }
@@ -8159,7 +8315,7 @@ func file_kvrpcpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvrpcpb_proto_rawDesc), len(file_kvrpcpb_proto_rawDesc)),
 			NumEnums:      11,
-			NumMessages:   90,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

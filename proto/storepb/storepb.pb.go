@@ -740,32 +740,34 @@ func (x *Entry) GetData() []byte {
 }
 
 // A transaction that waits for a lock.
-type DetectRequest struct {
+type LockWait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The start timestamp of the transaction.
 	StartTs uint64 `protobuf:"varint,1,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The key that is locked, in its encoded form.
+	// The key that is locked.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// The start timestamp of the transaction that has locked it.
-	LockedBy      uint64 `protobuf:"varint,3,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
+	LockedBy uint64 `protobuf:"varint,3,opt,name=locked_by,json=lockedBy,proto3" json:"locked_by,omitempty"`
+	// The resource_group_tag of the request.
+	Tag           []byte `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DetectRequest) Reset() {
-	*x = DetectRequest{}
+func (x *LockWait) Reset() {
+	*x = LockWait{}
 	mi := &file_storepb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DetectRequest) String() string {
+func (x *LockWait) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DetectRequest) ProtoMessage() {}
+func (*LockWait) ProtoMessage() {}
 
-func (x *DetectRequest) ProtoReflect() protoreflect.Message {
+func (x *LockWait) ProtoReflect() protoreflect.Message {
 	mi := &file_storepb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -777,39 +779,44 @@ func (x *DetectRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DetectRequest.ProtoReflect.Descriptor instead.
-func (*DetectRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use LockWait.ProtoReflect.Descriptor instead.
+func (*LockWait) Descriptor() ([]byte, []int) {
 	return file_storepb_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *DetectRequest) GetStartTs() uint64 {
+func (x *LockWait) GetStartTs() uint64 {
 	if x != nil {
 		return x.StartTs
 	}
 	return 0
 }
 
-func (x *DetectRequest) GetKey() []byte {
+func (x *LockWait) GetKey() []byte {
 	if x != nil {
 		return x.Key
 	}
 	return nil
 }
 
-func (x *DetectRequest) GetLockedBy() uint64 {
+func (x *LockWait) GetLockedBy() uint64 {
 	if x != nil {
 		return x.LockedBy
 	}
 	return 0
 }
 
-// Reports a deadlock. It describes the last wait of the cycle: a wait for a lock that the caller's transaction holds.
+func (x *LockWait) GetTag() []byte {
+	if x != nil {
+		return x.Tag
+	}
+	return nil
+}
+
+// Reports a deadlock.
 type DetectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The start timestamp of the transaction that waits.
-	StartTs uint64 `protobuf:"varint,1,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// The key that it waits for.
-	Key           []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The waits of the cycle, each for the transaction of the next one. The last is that of the caller.
+	Cycle         []*LockWait `protobuf:"bytes,3,rep,name=cycle,proto3" json:"cycle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -844,16 +851,9 @@ func (*DetectResponse) Descriptor() ([]byte, []int) {
 	return file_storepb_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *DetectResponse) GetStartTs() uint64 {
+func (x *DetectResponse) GetCycle() []*LockWait {
 	if x != nil {
-		return x.StartTs
-	}
-	return 0
-}
-
-func (x *DetectResponse) GetKey() []byte {
-	if x != nil {
-		return x.Key
+		return x.Cycle
 	}
 	return nil
 }
@@ -1011,14 +1011,14 @@ const file_storepb_proto_rawDesc = "" +
 	"\x04type\x18\x01 \x01(\x0e2\x12.storepb.EntryTypeR\x04type\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"Y\n" +
-	"\rDetectRequest\x12\x19\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"f\n" +
+	"\bLockWait\x12\x19\n" +
 	"\bstart_ts\x18\x01 \x01(\x04R\astartTs\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1b\n" +
-	"\tlocked_by\x18\x03 \x01(\x04R\blockedBy\"=\n" +
-	"\x0eDetectResponse\x12\x19\n" +
-	"\bstart_ts\x18\x01 \x01(\x04R\astartTs\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\"I\n" +
+	"\tlocked_by\x18\x03 \x01(\x04R\blockedBy\x12\x10\n" +
+	"\x03tag\x18\x04 \x01(\fR\x03tag\"E\n" +
+	"\x0eDetectResponse\x12'\n" +
+	"\x05cycle\x18\x03 \x03(\v2\x11.storepb.LockWaitR\x05cycleJ\x04\b\x01\x10\x02J\x04\b\x02\x10\x03\"I\n" +
 	"\rSnapshotChunk\x12$\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0e.storepb.HelloR\x05hello\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
@@ -1054,9 +1054,9 @@ const file_storepb_proto_rawDesc = "" +
 	"\aREFUSED\x10\x032q\n" +
 	"\x05Store\x12+\n" +
 	"\x04Raft\x12\x0e.storepb.Frame\x1a\x11.storepb.RaftDone(\x01\x12;\n" +
-	"\bSnapshot\x12\x16.storepb.SnapshotChunk\x1a\x15.storepb.SnapshotDone(\x012G\n" +
-	"\bDeadlock\x12;\n" +
-	"\x06Detect\x12\x16.storepb.DetectRequest\x1a\x17.storepb.DetectResponse0\x01B\x16Z\x14tinykv/proto/storepbb\x06proto3"
+	"\bSnapshot\x12\x16.storepb.SnapshotChunk\x1a\x15.storepb.SnapshotDone(\x012B\n" +
+	"\bDeadlock\x126\n" +
+	"\x06Detect\x12\x11.storepb.LockWait\x1a\x17.storepb.DetectResponse0\x01B\x16Z\x14tinykv/proto/storepbb\x06proto3"
 
 var (
 	file_storepb_proto_rawDescOnce sync.Once
@@ -1082,7 +1082,7 @@ var file_storepb_proto_goTypes = []any{
 	(*Message)(nil),        // 6: storepb.Message
 	(*KeyRange)(nil),       // 7: storepb.KeyRange
 	(*Entry)(nil),          // 8: storepb.Entry
-	(*DetectRequest)(nil),  // 9: storepb.DetectRequest
+	(*LockWait)(nil),       // 9: storepb.LockWait
 	(*DetectResponse)(nil), // 10: storepb.DetectResponse
 	(*SnapshotChunk)(nil),  // 11: storepb.SnapshotChunk
 	(*SnapshotDone)(nil),   // 12: storepb.SnapshotDone
@@ -1094,19 +1094,20 @@ var file_storepb_proto_depIdxs = []int32{
 	8,  // 3: storepb.Message.entries:type_name -> storepb.Entry
 	7,  // 4: storepb.Message.range:type_name -> storepb.KeyRange
 	1,  // 5: storepb.Entry.type:type_name -> storepb.EntryType
-	3,  // 6: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
-	2,  // 7: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
-	4,  // 8: storepb.Store.Raft:input_type -> storepb.Frame
-	11, // 9: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
-	9,  // 10: storepb.Deadlock.Detect:input_type -> storepb.DetectRequest
-	5,  // 11: storepb.Store.Raft:output_type -> storepb.RaftDone
-	12, // 12: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
-	10, // 13: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
-	11, // [11:14] is the sub-list for method output_type
-	8,  // [8:11] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	9,  // 6: storepb.DetectResponse.cycle:type_name -> storepb.LockWait
+	3,  // 7: storepb.SnapshotChunk.hello:type_name -> storepb.Hello
+	2,  // 8: storepb.SnapshotDone.outcome:type_name -> storepb.SnapshotOutcome
+	4,  // 9: storepb.Store.Raft:input_type -> storepb.Frame
+	11, // 10: storepb.Store.Snapshot:input_type -> storepb.SnapshotChunk
+	9,  // 11: storepb.Deadlock.Detect:input_type -> storepb.LockWait
+	5,  // 12: storepb.Store.Raft:output_type -> storepb.RaftDone
+	12, // 13: storepb.Store.Snapshot:output_type -> storepb.SnapshotDone
+	10, // 14: storepb.Deadlock.Detect:output_type -> storepb.DetectResponse
+	12, // [12:15] is the sub-list for method output_type
+	9,  // [9:12] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_storepb_proto_init() }

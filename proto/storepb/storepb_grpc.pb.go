@@ -187,7 +187,7 @@ const (
 type DeadlockClient interface {
 	// Reports that a transaction waits for a lock. The caller ends the call when the wait is over. A response means that the
 	// wait is part of a cycle, and the transaction must stop waiting.
-	Detect(ctx context.Context, in *DetectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DetectResponse], error)
+	Detect(ctx context.Context, in *LockWait, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DetectResponse], error)
 }
 
 type deadlockClient struct {
@@ -198,13 +198,13 @@ func NewDeadlockClient(cc grpc.ClientConnInterface) DeadlockClient {
 	return &deadlockClient{cc}
 }
 
-func (c *deadlockClient) Detect(ctx context.Context, in *DetectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DetectResponse], error) {
+func (c *deadlockClient) Detect(ctx context.Context, in *LockWait, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DetectResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Deadlock_ServiceDesc.Streams[0], Deadlock_Detect_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
-	x := &grpc.GenericClientStream[DetectRequest, DetectResponse]{ClientStream: stream}
+	x := &grpc.GenericClientStream[LockWait, DetectResponse]{ClientStream: stream}
 	if err := x.ClientStream.SendMsg(in); err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ type Deadlock_DetectClient = grpc.ServerStreamingClient[DetectResponse]
 type DeadlockServer interface {
 	// Reports that a transaction waits for a lock. The caller ends the call when the wait is over. A response means that the
 	// wait is part of a cycle, and the transaction must stop waiting.
-	Detect(*DetectRequest, grpc.ServerStreamingServer[DetectResponse]) error
+	Detect(*LockWait, grpc.ServerStreamingServer[DetectResponse]) error
 	mustEmbedUnimplementedDeadlockServer()
 }
 
@@ -236,7 +236,7 @@ type DeadlockServer interface {
 // pointer dereference when methods are called.
 type UnimplementedDeadlockServer struct{}
 
-func (UnimplementedDeadlockServer) Detect(*DetectRequest, grpc.ServerStreamingServer[DetectResponse]) error {
+func (UnimplementedDeadlockServer) Detect(*LockWait, grpc.ServerStreamingServer[DetectResponse]) error {
 	return status.Error(codes.Unimplemented, "method Detect not implemented")
 }
 func (UnimplementedDeadlockServer) mustEmbedUnimplementedDeadlockServer() {}
@@ -261,11 +261,11 @@ func RegisterDeadlockServer(s grpc.ServiceRegistrar, srv DeadlockServer) {
 }
 
 func _Deadlock_Detect_Handler(srv interface{}, stream grpc.ServerStream) error {
-	m := new(DetectRequest)
+	m := new(LockWait)
 	if err := stream.RecvMsg(m); err != nil {
 		return err
 	}
-	return srv.(DeadlockServer).Detect(m, &grpc.GenericServerStream[DetectRequest, DetectResponse]{ServerStream: stream})
+	return srv.(DeadlockServer).Detect(m, &grpc.GenericServerStream[LockWait, DetectResponse]{ServerStream: stream})
 }
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.

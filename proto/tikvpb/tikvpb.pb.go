@@ -1397,7 +1397,7 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\n" +
 	"delay_time\x18\x02 \x01(\x04R\tdelayTime\"5\n" +
 	"\x1aBatchCommandsEmptyResponse\x12\x17\n" +
-	"\atest_id\x18\x01 \x01(\x04R\x06testId2\xf8\x14\n" +
+	"\atest_id\x18\x01 \x01(\x04R\x06testId2\xce\x15\n" +
 	"\x04Tikv\x129\n" +
 	"\x06RawGet\x12\x16.kvrpcpb.RawGetRequest\x1a\x17.kvrpcpb.RawGetResponse\x12H\n" +
 	"\vRawBatchGet\x12\x1b.kvrpcpb.RawBatchGetRequest\x1a\x1c.kvrpcpb.RawBatchGetResponse\x129\n" +
@@ -1435,7 +1435,8 @@ const file_tikvpb_proto_rawDesc = "" +
 	"\x0eGetStoreSafeTS\x12\x1b.kvrpcpb.StoreSafeTSRequest\x1a\x1c.kvrpcpb.StoreSafeTSResponse\x12]\n" +
 	"\x12UnsafeDestroyRange\x12\".kvrpcpb.UnsafeDestroyRangeRequest\x1a#.kvrpcpb.UnsafeDestroyRangeResponse\x12K\n" +
 	"\fMvccGetByKey\x12\x1c.kvrpcpb.MvccGetByKeyRequest\x1a\x1d.kvrpcpb.MvccGetByKeyResponse\x12W\n" +
-	"\x10MvccGetByStartTs\x12 .kvrpcpb.MvccGetByStartTsRequest\x1a!.kvrpcpb.MvccGetByStartTsResponse\x12Z\n" +
+	"\x10MvccGetByStartTs\x12 .kvrpcpb.MvccGetByStartTsRequest\x1a!.kvrpcpb.MvccGetByStartTsResponse\x12T\n" +
+	"\x0fGetLockWaitInfo\x12\x1f.kvrpcpb.GetLockWaitInfoRequest\x1a .kvrpcpb.GetLockWaitInfoResponse\x12Z\n" +
 	"\x11GetHealthFeedback\x12!.kvrpcpb.GetHealthFeedbackRequest\x1a\".kvrpcpb.GetHealthFeedbackResponse\x12P\n" +
 	"\rBatchCommands\x12\x1c.tikvpb.BatchCommandsRequest\x1a\x1d.tikvpb.BatchCommandsResponse(\x010\x01B\x15Z\x13tinykv/proto/tikvpbb\x06proto3"
 
@@ -1522,14 +1523,16 @@ var file_tikvpb_proto_goTypes = []any{
 	(*kvrpcpb.UnsafeDestroyRangeRequest)(nil),   // 66: kvrpcpb.UnsafeDestroyRangeRequest
 	(*kvrpcpb.MvccGetByKeyRequest)(nil),         // 67: kvrpcpb.MvccGetByKeyRequest
 	(*kvrpcpb.MvccGetByStartTsRequest)(nil),     // 68: kvrpcpb.MvccGetByStartTsRequest
-	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 69: kvrpcpb.RawGetKeyTTLResponse
-	(*kvrpcpb.RawCASResponse)(nil),              // 70: kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawChecksumResponse)(nil),         // 71: kvrpcpb.RawChecksumResponse
-	(*kvrpcpb.SplitRegionResponse)(nil),         // 72: kvrpcpb.SplitRegionResponse
-	(*kvrpcpb.StoreSafeTSResponse)(nil),         // 73: kvrpcpb.StoreSafeTSResponse
-	(*kvrpcpb.UnsafeDestroyRangeResponse)(nil),  // 74: kvrpcpb.UnsafeDestroyRangeResponse
-	(*kvrpcpb.MvccGetByKeyResponse)(nil),        // 75: kvrpcpb.MvccGetByKeyResponse
-	(*kvrpcpb.MvccGetByStartTsResponse)(nil),    // 76: kvrpcpb.MvccGetByStartTsResponse
+	(*kvrpcpb.GetLockWaitInfoRequest)(nil),      // 69: kvrpcpb.GetLockWaitInfoRequest
+	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 70: kvrpcpb.RawGetKeyTTLResponse
+	(*kvrpcpb.RawCASResponse)(nil),              // 71: kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawChecksumResponse)(nil),         // 72: kvrpcpb.RawChecksumResponse
+	(*kvrpcpb.SplitRegionResponse)(nil),         // 73: kvrpcpb.SplitRegionResponse
+	(*kvrpcpb.StoreSafeTSResponse)(nil),         // 74: kvrpcpb.StoreSafeTSResponse
+	(*kvrpcpb.UnsafeDestroyRangeResponse)(nil),  // 75: kvrpcpb.UnsafeDestroyRangeResponse
+	(*kvrpcpb.MvccGetByKeyResponse)(nil),        // 76: kvrpcpb.MvccGetByKeyResponse
+	(*kvrpcpb.MvccGetByStartTsResponse)(nil),    // 77: kvrpcpb.MvccGetByStartTsResponse
+	(*kvrpcpb.GetLockWaitInfoResponse)(nil),     // 78: kvrpcpb.GetLockWaitInfoResponse
 }
 var file_tikvpb_proto_depIdxs = []int32{
 	4,  // 0: tikvpb.BatchCommandsRequest.requests:type_name -> tikvpb.BatchCommandsRequest.Request
@@ -1625,46 +1628,48 @@ var file_tikvpb_proto_depIdxs = []int32{
 	66, // 90: tikvpb.Tikv.UnsafeDestroyRange:input_type -> kvrpcpb.UnsafeDestroyRangeRequest
 	67, // 91: tikvpb.Tikv.MvccGetByKey:input_type -> kvrpcpb.MvccGetByKeyRequest
 	68, // 92: tikvpb.Tikv.MvccGetByStartTs:input_type -> kvrpcpb.MvccGetByStartTsRequest
-	33, // 93: tikvpb.Tikv.GetHealthFeedback:input_type -> kvrpcpb.GetHealthFeedbackRequest
-	0,  // 94: tikvpb.Tikv.BatchCommands:input_type -> tikvpb.BatchCommandsRequest
-	45, // 95: tikvpb.Tikv.RawGet:output_type -> kvrpcpb.RawGetResponse
-	46, // 96: tikvpb.Tikv.RawBatchGet:output_type -> kvrpcpb.RawBatchGetResponse
-	47, // 97: tikvpb.Tikv.RawPut:output_type -> kvrpcpb.RawPutResponse
-	48, // 98: tikvpb.Tikv.RawBatchPut:output_type -> kvrpcpb.RawBatchPutResponse
-	49, // 99: tikvpb.Tikv.RawDelete:output_type -> kvrpcpb.RawDeleteResponse
-	50, // 100: tikvpb.Tikv.RawBatchDelete:output_type -> kvrpcpb.RawBatchDeleteResponse
-	51, // 101: tikvpb.Tikv.RawScan:output_type -> kvrpcpb.RawScanResponse
-	52, // 102: tikvpb.Tikv.RawDeleteRange:output_type -> kvrpcpb.RawDeleteRangeResponse
-	53, // 103: tikvpb.Tikv.RawBatchScan:output_type -> kvrpcpb.RawBatchScanResponse
-	69, // 104: tikvpb.Tikv.RawGetKeyTTL:output_type -> kvrpcpb.RawGetKeyTTLResponse
-	70, // 105: tikvpb.Tikv.RawCompareAndSwap:output_type -> kvrpcpb.RawCASResponse
-	71, // 106: tikvpb.Tikv.RawChecksum:output_type -> kvrpcpb.RawChecksumResponse
-	34, // 107: tikvpb.Tikv.KvGet:output_type -> kvrpcpb.GetResponse
-	35, // 108: tikvpb.Tikv.KvScan:output_type -> kvrpcpb.ScanResponse
-	39, // 109: tikvpb.Tikv.KvBatchGet:output_type -> kvrpcpb.BatchGetResponse
-	36, // 110: tikvpb.Tikv.KvPrewrite:output_type -> kvrpcpb.PrewriteResponse
-	37, // 111: tikvpb.Tikv.KvCommit:output_type -> kvrpcpb.CommitResponse
-	55, // 112: tikvpb.Tikv.KvPessimisticLock:output_type -> kvrpcpb.PessimisticLockResponse
-	56, // 113: tikvpb.Tikv.KVPessimisticRollback:output_type -> kvrpcpb.PessimisticRollbackResponse
-	58, // 114: tikvpb.Tikv.KvTxnHeartBeat:output_type -> kvrpcpb.TxnHeartBeatResponse
-	57, // 115: tikvpb.Tikv.KvCheckTxnStatus:output_type -> kvrpcpb.CheckTxnStatusResponse
-	59, // 116: tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> kvrpcpb.CheckSecondaryLocksResponse
-	42, // 117: tikvpb.Tikv.KvResolveLock:output_type -> kvrpcpb.ResolveLockResponse
-	41, // 118: tikvpb.Tikv.KvScanLock:output_type -> kvrpcpb.ScanLockResponse
-	38, // 119: tikvpb.Tikv.KvCleanup:output_type -> kvrpcpb.CleanupResponse
-	40, // 120: tikvpb.Tikv.KvBatchRollback:output_type -> kvrpcpb.BatchRollbackResponse
-	43, // 121: tikvpb.Tikv.KvGC:output_type -> kvrpcpb.GCResponse
-	44, // 122: tikvpb.Tikv.KvDeleteRange:output_type -> kvrpcpb.DeleteRangeResponse
-	54, // 123: tikvpb.Tikv.Coprocessor:output_type -> coprocessor.Response
-	72, // 124: tikvpb.Tikv.SplitRegion:output_type -> kvrpcpb.SplitRegionResponse
-	73, // 125: tikvpb.Tikv.GetStoreSafeTS:output_type -> kvrpcpb.StoreSafeTSResponse
-	74, // 126: tikvpb.Tikv.UnsafeDestroyRange:output_type -> kvrpcpb.UnsafeDestroyRangeResponse
-	75, // 127: tikvpb.Tikv.MvccGetByKey:output_type -> kvrpcpb.MvccGetByKeyResponse
-	76, // 128: tikvpb.Tikv.MvccGetByStartTs:output_type -> kvrpcpb.MvccGetByStartTsResponse
-	60, // 129: tikvpb.Tikv.GetHealthFeedback:output_type -> kvrpcpb.GetHealthFeedbackResponse
-	1,  // 130: tikvpb.Tikv.BatchCommands:output_type -> tikvpb.BatchCommandsResponse
-	95, // [95:131] is the sub-list for method output_type
-	59, // [59:95] is the sub-list for method input_type
+	69, // 93: tikvpb.Tikv.GetLockWaitInfo:input_type -> kvrpcpb.GetLockWaitInfoRequest
+	33, // 94: tikvpb.Tikv.GetHealthFeedback:input_type -> kvrpcpb.GetHealthFeedbackRequest
+	0,  // 95: tikvpb.Tikv.BatchCommands:input_type -> tikvpb.BatchCommandsRequest
+	45, // 96: tikvpb.Tikv.RawGet:output_type -> kvrpcpb.RawGetResponse
+	46, // 97: tikvpb.Tikv.RawBatchGet:output_type -> kvrpcpb.RawBatchGetResponse
+	47, // 98: tikvpb.Tikv.RawPut:output_type -> kvrpcpb.RawPutResponse
+	48, // 99: tikvpb.Tikv.RawBatchPut:output_type -> kvrpcpb.RawBatchPutResponse
+	49, // 100: tikvpb.Tikv.RawDelete:output_type -> kvrpcpb.RawDeleteResponse
+	50, // 101: tikvpb.Tikv.RawBatchDelete:output_type -> kvrpcpb.RawBatchDeleteResponse
+	51, // 102: tikvpb.Tikv.RawScan:output_type -> kvrpcpb.RawScanResponse
+	52, // 103: tikvpb.Tikv.RawDeleteRange:output_type -> kvrpcpb.RawDeleteRangeResponse
+	53, // 104: tikvpb.Tikv.RawBatchScan:output_type -> kvrpcpb.RawBatchScanResponse
+	70, // 105: tikvpb.Tikv.RawGetKeyTTL:output_type -> kvrpcpb.RawGetKeyTTLResponse
+	71, // 106: tikvpb.Tikv.RawCompareAndSwap:output_type -> kvrpcpb.RawCASResponse
+	72, // 107: tikvpb.Tikv.RawChecksum:output_type -> kvrpcpb.RawChecksumResponse
+	34, // 108: tikvpb.Tikv.KvGet:output_type -> kvrpcpb.GetResponse
+	35, // 109: tikvpb.Tikv.KvScan:output_type -> kvrpcpb.ScanResponse
+	39, // 110: tikvpb.Tikv.KvBatchGet:output_type -> kvrpcpb.BatchGetResponse
+	36, // 111: tikvpb.Tikv.KvPrewrite:output_type -> kvrpcpb.PrewriteResponse
+	37, // 112: tikvpb.Tikv.KvCommit:output_type -> kvrpcpb.CommitResponse
+	55, // 113: tikvpb.Tikv.KvPessimisticLock:output_type -> kvrpcpb.PessimisticLockResponse
+	56, // 114: tikvpb.Tikv.KVPessimisticRollback:output_type -> kvrpcpb.PessimisticRollbackResponse
+	58, // 115: tikvpb.Tikv.KvTxnHeartBeat:output_type -> kvrpcpb.TxnHeartBeatResponse
+	57, // 116: tikvpb.Tikv.KvCheckTxnStatus:output_type -> kvrpcpb.CheckTxnStatusResponse
+	59, // 117: tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> kvrpcpb.CheckSecondaryLocksResponse
+	42, // 118: tikvpb.Tikv.KvResolveLock:output_type -> kvrpcpb.ResolveLockResponse
+	41, // 119: tikvpb.Tikv.KvScanLock:output_type -> kvrpcpb.ScanLockResponse
+	38, // 120: tikvpb.Tikv.KvCleanup:output_type -> kvrpcpb.CleanupResponse
+	40, // 121: tikvpb.Tikv.KvBatchRollback:output_type -> kvrpcpb.BatchRollbackResponse
+	43, // 122: tikvpb.Tikv.KvGC:output_type -> kvrpcpb.GCResponse
+	44, // 123: tikvpb.Tikv.KvDeleteRange:output_type -> kvrpcpb.DeleteRangeResponse
+	54, // 124: tikvpb.Tikv.Coprocessor:output_type -> coprocessor.Response
+	73, // 125: tikvpb.Tikv.SplitRegion:output_type -> kvrpcpb.SplitRegionResponse
+	74, // 126: tikvpb.Tikv.GetStoreSafeTS:output_type -> kvrpcpb.StoreSafeTSResponse
+	75, // 127: tikvpb.Tikv.UnsafeDestroyRange:output_type -> kvrpcpb.UnsafeDestroyRangeResponse
+	76, // 128: tikvpb.Tikv.MvccGetByKey:output_type -> kvrpcpb.MvccGetByKeyResponse
+	77, // 129: tikvpb.Tikv.MvccGetByStartTs:output_type -> kvrpcpb.MvccGetByStartTsResponse
+	78, // 130: tikvpb.Tikv.GetLockWaitInfo:output_type -> kvrpcpb.GetLockWaitInfoResponse
+	60, // 131: tikvpb.Tikv.GetHealthFeedback:output_type -> kvrpcpb.GetHealthFeedbackResponse
+	1,  // 132: tikvpb.Tikv.BatchCommands:output_type -> tikvpb.BatchCommandsResponse
+	96, // [96:133] is the sub-list for method output_type
+	59, // [59:96] is the sub-list for method input_type
 	59, // [59:59] is the sub-list for extension type_name
 	59, // [59:59] is the sub-list for extension extendee
 	0,  // [0:59] is the sub-list for field type_name

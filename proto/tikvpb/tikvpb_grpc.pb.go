@@ -61,6 +61,7 @@ const (
 	Tikv_UnsafeDestroyRange_FullMethodName    = "/tikvpb.Tikv/UnsafeDestroyRange"
 	Tikv_MvccGetByKey_FullMethodName          = "/tikvpb.Tikv/MvccGetByKey"
 	Tikv_MvccGetByStartTs_FullMethodName      = "/tikvpb.Tikv/MvccGetByStartTs"
+	Tikv_GetLockWaitInfo_FullMethodName       = "/tikvpb.Tikv/GetLockWaitInfo"
 	Tikv_GetHealthFeedback_FullMethodName     = "/tikvpb.Tikv/GetHealthFeedback"
 	Tikv_BatchCommands_FullMethodName         = "/tikvpb.Tikv/BatchCommands"
 )
@@ -142,6 +143,8 @@ type TikvClient interface {
 	MvccGetByKey(ctx context.Context, in *kvrpcpb.MvccGetByKeyRequest, opts ...grpc.CallOption) (*kvrpcpb.MvccGetByKeyResponse, error)
 	// Returns the first key that a transaction has touched, and all versions of that key, for debugging.
 	MvccGetByStartTs(ctx context.Context, in *kvrpcpb.MvccGetByStartTsRequest, opts ...grpc.CallOption) (*kvrpcpb.MvccGetByStartTsResponse, error)
+	// Lists the requests that wait for pessimistic locks in this store.
+	GetLockWaitInfo(ctx context.Context, in *kvrpcpb.GetLockWaitInfoRequest, opts ...grpc.CallOption) (*kvrpcpb.GetLockWaitInfoResponse, error)
 	// Returns the store's own estimate of how slow it is.
 	GetHealthFeedback(ctx context.Context, in *kvrpcpb.GetHealthFeedbackRequest, opts ...grpc.CallOption) (*kvrpcpb.GetHealthFeedbackResponse, error)
 	// A stream that carries many independent requests and their answers. Clients use it for nearly all requests.
@@ -496,6 +499,16 @@ func (c *tikvClient) MvccGetByStartTs(ctx context.Context, in *kvrpcpb.MvccGetBy
 	return out, nil
 }
 
+func (c *tikvClient) GetLockWaitInfo(ctx context.Context, in *kvrpcpb.GetLockWaitInfoRequest, opts ...grpc.CallOption) (*kvrpcpb.GetLockWaitInfoResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(kvrpcpb.GetLockWaitInfoResponse)
+	err := c.cc.Invoke(ctx, Tikv_GetLockWaitInfo_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *tikvClient) GetHealthFeedback(ctx context.Context, in *kvrpcpb.GetHealthFeedbackRequest, opts ...grpc.CallOption) (*kvrpcpb.GetHealthFeedbackResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(kvrpcpb.GetHealthFeedbackResponse)
@@ -596,6 +609,8 @@ type TikvServer interface {
 	MvccGetByKey(context.Context, *kvrpcpb.MvccGetByKeyRequest) (*kvrpcpb.MvccGetByKeyResponse, error)
 	// Returns the first key that a transaction has touched, and all versions of that key, for debugging.
 	MvccGetByStartTs(context.Context, *kvrpcpb.MvccGetByStartTsRequest) (*kvrpcpb.MvccGetByStartTsResponse, error)
+	// Lists the requests that wait for pessimistic locks in this store.
+	GetLockWaitInfo(context.Context, *kvrpcpb.GetLockWaitInfoRequest) (*kvrpcpb.GetLockWaitInfoResponse, error)
 	// Returns the store's own estimate of how slow it is.
 	GetHealthFeedback(context.Context, *kvrpcpb.GetHealthFeedbackRequest) (*kvrpcpb.GetHealthFeedbackResponse, error)
 	// A stream that carries many independent requests and their answers. Clients use it for nearly all requests.
@@ -711,6 +726,9 @@ func (UnimplementedTikvServer) MvccGetByKey(context.Context, *kvrpcpb.MvccGetByK
 }
 func (UnimplementedTikvServer) MvccGetByStartTs(context.Context, *kvrpcpb.MvccGetByStartTsRequest) (*kvrpcpb.MvccGetByStartTsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method MvccGetByStartTs not implemented")
+}
+func (UnimplementedTikvServer) GetLockWaitInfo(context.Context, *kvrpcpb.GetLockWaitInfoRequest) (*kvrpcpb.GetLockWaitInfoResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLockWaitInfo not implemented")
 }
 func (UnimplementedTikvServer) GetHealthFeedback(context.Context, *kvrpcpb.GetHealthFeedbackRequest) (*kvrpcpb.GetHealthFeedbackResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetHealthFeedback not implemented")
@@ -1351,6 +1369,24 @@ func _Tikv_MvccGetByStartTs_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Tikv_GetLockWaitInfo_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(kvrpcpb.GetLockWaitInfoRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TikvServer).GetLockWaitInfo(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Tikv_GetLockWaitInfo_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TikvServer).GetLockWaitInfo(ctx, req.(*kvrpcpb.GetLockWaitInfoRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Tikv_GetHealthFeedback_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(kvrpcpb.GetHealthFeedbackRequest)
 	if err := dec(in); err != nil {
@@ -1518,6 +1554,10 @@ var Tikv_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "MvccGetByStartTs",
 			Handler:    _Tikv_MvccGetByStartTs_Handler,
+		},
+		{
+			MethodName: "GetLockWaitInfo",
+			Handler:    _Tikv_GetLockWaitInfo_Handler,
 		},
 		{
 			MethodName: "GetHealthFeedback",

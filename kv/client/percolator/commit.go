@@ -97,7 +97,8 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 		}
 		switch {
 		case change.locked:
-			m.Check = txn.CheckLock
+			// If the lock was lost, a late copy of its request may have taken it again, after a version that we have not read.
+			m.Check, m.ForUpdateTS = txn.CheckLock, change.lockedAt
 		case t.forUpdateTS > 0:
 			m.Check = txn.CheckConflict
 		}
@@ -271,13 +272,13 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 	}
 }
 
-// commitTimestamp allocates a timestamp of at least minCommitTS. The first one is high enough, unless a client has read at a
-// timestamp of the future. Then it waits: a lock that was prewritten for an async commit can't be committed any lower.
-// Errors: those of the cluster.
+// commitTimestamp allocates a timestamp of at least minCommitTS, above all versions of locked keys. The first one is high enough,
+// unless a client has read at a timestamp of the future. Then it waits: a lock that was prewritten for an async commit can't be
+// committed any lower. Errors: those of the cluster.
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)
-		if err != nil || ts >= c.minCommitTS {
+		if err != nil || ts >= c.minCommitTS && ts > c.newestLock {
 			return ts, err
 		}
 		if err := c.Cluster.Wait(ctx, attempt); err != nil {

@@ -24,13 +24,15 @@ const (
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. From then on the
 // transaction sees the newest value of the key, and no other transaction can change it.
 //
+// The request has Force. Otherwise the commit that ends its wait would be a conflict, and it would lose its turn.
+//
 // After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends during the wait; errors of the
 // cluster, such as a deadlock; ErrTooLarge, because the values of locked keys count towards the transaction's size.
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
 	}
-	req := txn.LockRequest{StartTS: t.TS, MinCommitTS: t.TS + 1, ReturnValues: true}
+	req := txn.LockRequest{StartTS: t.TS, MinCommitTS: t.TS + 1, ReturnValues: true, Force: true}
 	for _, key := range keys {
 		c, known := t.changes[string(key)]
 		if c.locked {
@@ -46,24 +48,27 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if len(req.Keys) == 0 {
 		return nil
 	}
-	req.Primary = t.choosePrimary(req.Keys[0].Key)
+	req.Primary, req.First = t.choosePrimary(req.Keys[0].Key), t.forUpdateTS == 0 && len(req.Keys) == 1
 	values, err := t.lockKeys(ctx, req)
 	if err != nil {
 		t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
 		return t.failed
 	}
 	for i, k := range req.Keys {
-		if c := t.changes[string(k.Key)]; c.op == txn.OpLock {
+		c := t.changes[string(k.Key)]
+		c.lockedAt = max(t.forUpdateTS, values[i].ConflictTS)
+		t.newestLock = max(t.newestLock, c.lockedAt)
+		if c.op == txn.OpLock {
 			c.Value, c.Found = values[i].Value, values[i].Found
-			t.changes[string(k.Key)] = c
 			t.bytes += len(c.Key) + len(c.Value)
 		}
+		t.changes[string(k.Key)] = c
 	}
 	t.failed = checkSize(t.bytes)
 	return t.failed
 }
 
-// lockKeys repeats a request until it succeeds, with a new timestamp each time: a key may have got a newer version.
+// lockKeys repeats a request until it succeeds, with a new timestamp each time. In between it ends the transactions of dead clients.
 func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	for {
 		ts, err := t.Cluster.Timestamp(ctx)
@@ -74,15 +79,11 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 		req.ForUpdateTS, req.TTL = ts, t.ttl(lockTTL)
 		values, err := t.Cluster.LockKeys(ctx, req)
 		var locked *txn.KeyIsLockedError
-		var conflict *txn.WriteConflictError
-		switch {
-		case errors.As(err, &locked): // the store has waited, too
-			if err := resolve(ctx, t.Cluster, 0, &txn.Read{}, []*txn.KeyIsLockedError{locked}); err != nil {
-				return nil, err
-			}
-		case errors.As(err, &conflict) && conflict.Reason == txn.PessimisticRetry:
-		default:
+		if !errors.As(err, &locked) {
 			return values, err
+		}
+		if err := resolve(ctx, t.Cluster, 0, &txn.Read{}, []*txn.KeyIsLockedError{locked}); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -28,6 +28,7 @@ type Transaction struct {
 
 	primary     atomic.Pointer[[]byte] // chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
 	forUpdateTS uint64                 // of the last LockKeys; 0: there was none
+	newestLock  uint64                 // the greatest lockedAt of its changes
 	blocked     atomic.Bool            // Commit has locked some keys, and waits for others. Then Heartbeat does nothing.
 
 	failed error   // why the transaction can't continue
@@ -40,6 +41,7 @@ type Change struct {
 	Found      bool   // it has a value
 	op         txn.Op // OpPut, OpDelete, or OpLock for a key that it has only locked
 	locked     bool   // by LockKeys
+	lockedAt   uint64 // the ForUpdateTS of that lock
 }
 
 // Begin starts a transaction.
@@ -132,7 +134,7 @@ func (t *Transaction) change(c Change) error {
 	if err := checkSize(size); err != nil {
 		return err
 	}
-	c.locked = before.locked
+	c.locked, c.lockedAt = before.locked, before.lockedAt
 	t.changes[string(c.Key)], t.bytes = c, size
 	return nil
 }

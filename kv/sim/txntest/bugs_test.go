@@ -176,6 +176,7 @@ var bugs = []struct {
 
 	{"locks are never resolved", func(c *Commands) {
 		c.Resolve = func(engine.Snapshot, [][]byte, map[uint64]uint64) (*engine.Batch, error) { return nil, nil }
+		c.ResolveKeys = func(engine.Snapshot, [][]byte, uint64, uint64) (*engine.Batch, error) { return nil, nil }
 		c.Commit = func(engine.Snapshot, [][]byte, uint64, uint64) (*engine.Batch, error) { return nil, nil }
 		c.Rollback = func(engine.Snapshot, [][]byte, uint64) (*engine.Batch, error) { return nil, nil }
 	}, []string{"locks"}},

@@ -229,7 +229,6 @@ func (c *client) addFeatures(req *txn.PrewriteRequest, hasPrimary bool) {
 		m := &req.Mutations[i]
 		switch w := t.writeOf(m.Key); {
 		case w.locked:
-			m.ForUpdateTS = w.readTS
 		case w.readTS == txn.MaxTimestamp:
 			c.cover("unchecked key")
 			m.Check = txn.CheckNothing
@@ -324,31 +323,43 @@ func (c *client) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS u
 
 // Resolve implements percolator.Cluster. Sometimes it ends the transaction on all keys, as TiKV's client does for large ones.
 func (c *client) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	if c.chance(20) {
+	named := !c.chance(50)
+	if !named {
 		keys = c.allKeys()
 	}
 	return c.write(fmt.Sprintf("end %d, committed at %d, on", startTS, commitTS), txn.Ending(startTS), keys,
 		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			if named {
+				return c.Commands.ResolveKeys(snap, keys, startTS, commitTS)
+			}
 			return c.Commands.Resolve(snap, keys, map[uint64]uint64{startTS: commitTS})
 		})
 }
 
-// LockKeys implements percolator.Cluster. The transactions lock one key at a time.
-func (c *client) LockKeys(_ context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
-	if c.transaction.lockRequests++; c.transaction.lockRequests > 2*maxAttempts { // stores don't detect deadlocks here
+// LockKeys implements percolator.Cluster. The transactions lock one key at a time. Some requests lack Force, as those of TiKV's client may.
+func (c *client) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
+	if c.transaction.lockRequests++; c.transaction.lockRequests > 2*maxAttempts { // no detector finds deadlocks over several stores
 		return nil, context.DeadlineExceeded
 	}
-	req.Force = c.chance(c.forced)
+	req.Force = req.Force && !c.chance(c.unforced)
 	text := fmt.Sprintf("lock for %d at %d, forced %t,", req.StartTS, req.ForUpdateTS, req.Force)
-	results, err := call(c, text, req.Access(), [][]byte{req.Keys[0].Key},
-		func(snap engine.Snapshot, _ [][]byte) ([]txn.LockedKey, *engine.Batch, error) {
-			return c.Commands.LockKeys(snap, req)
-		})
+	var locked []txn.LockedKey
+	_, err := send(c, [][]byte{req.Keys[0].Key}, func(keys [][]byte, _ bool) command {
+		req := req // late copies keep their Force
+		return command{text: fmt.Sprintf("%s %s", text, keys), access: req.Access(), lockKeys: req.Keys,
+			run: func(snap engine.Snapshot, _ *region) (any, *engine.Batch, error) {
+				return c.Commands.LockKeys(snap, req)
+			}}
+	}, func(_ [][]byte, result []txn.LockedKey) { locked = result })
+	if conflict, ok := errors.AsType[*txn.WriteConflictError](err); ok && conflict.Reason == txn.PessimisticRetry {
+		req.Force = true
+		return c.LockKeys(ctx, req)
+	}
 	if err != nil {
 		return nil, err
 	}
-	c.transaction.lockedAt = max(req.ForUpdateTS, results[0][0].ConflictTS)
-	return results[0], nil
+	c.transaction.lockedAt = max(req.ForUpdateTS, locked[0].ConflictTS)
+	return locked, nil
 }
 
 // UnlockKeys implements percolator.Cluster.

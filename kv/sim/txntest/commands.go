@@ -18,6 +18,7 @@ type Commands struct {
 	CheckSecondaryLocks func(_ engine.Snapshot, keys [][]byte, startTS uint64) (txn.SecondaryStatus, *engine.Batch, error)
 	LockKeys            func(engine.Snapshot, txn.LockRequest) ([]txn.LockedKey, *engine.Batch, error)
 	Resolve             func(_ engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error)
+	ResolveKeys         func(_ engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error)
 	CollectGarbage      func(_ engine.Snapshot, keys [][]byte, safePoint uint64) (_ *engine.Batch, more bool, _ error)
 }
 
@@ -25,6 +26,7 @@ type Commands struct {
 func Reference() Commands {
 	return Commands{
 		Get: txn.Get, Scan: txn.Scan, Prewrite: txn.Prewrite, Commit: txn.Commit, Rollback: txn.Rollback, CheckStatus: txn.CheckStatus,
-		CheckSecondaryLocks: txn.CheckSecondaryLocks, LockKeys: txn.LockKeys, Resolve: txn.Resolve, CollectGarbage: txn.CollectGarbage,
+		CheckSecondaryLocks: txn.CheckSecondaryLocks, LockKeys: txn.LockKeys, Resolve: txn.Resolve, ResolveKeys: txn.ResolveKeys,
+		CollectGarbage: txn.CollectGarbage,
 	}
 }

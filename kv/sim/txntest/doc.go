@@ -11,7 +11,7 @@
 // told of it.
 //
 // Clients also send what only TiKV's client sends: inserts, keys that are only checked, unlocked keys in pessimistic transactions,
-// forced locks, and fast commits without a new timestamp.
+// locks without Force, and fast commits without a new timestamp. Requests that meet locks wait in the stores (package lockwait).
 //
 // Each seed turns on some of these faults and features, at rates of its own (swarm.go). A bug that needs three of them often hides
 // behind a fourth (Groce et al., "Swarm Testing", 2012).
@@ -35,7 +35,7 @@
 //
 // # What it leaves out
 //
-// Commands run one at a time, so there are no latches and no waits for locks. All stores share their data: package sim has the
+// Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All stores share their data: package sim has the
 // replicas. A key that is only checked always travels with the primary, because no store can make the other case safe
 // (doc/bugs-we-had.md).
 package txntest

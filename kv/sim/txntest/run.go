@@ -15,7 +15,6 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/kv/txn"
 	"tinykv/raft/rafttest"
 )
 
@@ -56,7 +55,7 @@ type simulation struct {
 	collected uint64 // the highest safe point to which a store has collected
 
 	engine  engine.Engine
-	stores  [3]*txn.Timestamps
+	stores  [3]*store
 	regions []*region // in the order of their keys
 
 	clients []*client

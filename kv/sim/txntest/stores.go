@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
 )
 
 // region is a range of the keys, with its leader.
@@ -18,6 +20,14 @@ type region struct {
 	keys  [][]byte
 	store int
 }
+
+// store is what a store has in its memory.
+type store struct {
+	txn.Timestamps
+	waits *lockwait.Table
+}
+
+func newStore() *store { return &store{waits: lockwait.NewTable()} }
 
 // Errors beyond those of package txn.
 var (
@@ -38,7 +48,7 @@ func (s *simulation) allKeys() (keys [][]byte) {
 
 func (s *simulation) createRegions() {
 	for i := range s.stores {
-		s.stores[i] = &txn.Timestamps{}
+		s.stores[i] = newStore()
 	}
 	s.regions = []*region{{keys: s.allKeys()}}
 	for range s.random.IntN(4) {
@@ -86,7 +96,7 @@ func (s *simulation) changeLeader() {
 func (s *simulation) restartStore() {
 	store := s.random.IntN(len(s.stores))
 	s.event("store %d restarts", store)
-	s.stores[store] = &txn.Timestamps{}
+	s.stores[store] = newStore()
 	for _, r := range s.regions {
 		if r.store == store {
 			r.Term++
@@ -108,6 +118,8 @@ type command struct {
 	access txn.Access
 	run    func(engine.Snapshot, *region) (result any, _ *engine.Batch, _ error)
 	once   bool // the network doesn't repeat it: the client relies on knowing of all copies
+
+	lockKeys []txn.LockKey // of a request for pessimistic locks
 }
 
 // request is a command on its way to a region.
@@ -128,43 +140,106 @@ func (s *simulation) post(m *request) {
 		if !m.once && s.chance(s.repeated) {
 			s.post(m)
 		}
-		result, err := s.execute(m)
+		s.serve(m)
+	})
+}
+
+// serve executes a copy of a request, again whenever it is woken, and responds. A request waits for a random time, and sometimes not
+// at all: no limit of the real stores may matter for safety.
+func (s *simulation) serve(m *request) {
+	store, patient, waiting := s.stores[m.to.store], !s.chance(s.impatient), false
+	r := &lockwait.Request{StartTS: m.access.StartTS}
+	attempt := func() {
+		var result any
+		err := errStale // it has waited in a store that has restarted, or that no longer leads
+		if store == s.stores[m.to.store] {
+			result, waiting, err = s.execute(m, r, patient)
+		}
+		if waiting = waiting && err != errStale; waiting {
+			s.event("%s waits", m.text)
+			return
+		}
+		store.waits.Leave(r)
 		if s.chance(s.lostResponse) {
 			s.event("%s -> %s; the response is lost", m.text, orOK(result, err))
 			return
 		}
 		s.event("%s -> %s", m.text, orOK(result, err))
 		m.respond(result, err)
-	})
+	}
+	r.Wake = func() {
+		s.after(s.delay()/10, func() {
+			if waiting {
+				s.cover("woken " + strings.Fields(m.text)[2])
+				attempt()
+			}
+		})
+	}
+	if attempt(); waiting {
+		s.after(2*s.delay(), func() {
+			if patient = false; waiting {
+				attempt()
+			}
+		})
+	}
 }
 
-// execute runs a command on the leader of its region and writes its batch, as one step.
-func (s *simulation) execute(m *request) (result any, err error) {
+// execute runs a command on the leader of its region and writes its batch, as one step. If the request is patient, it may wait
+// in the store's table instead.
+func (s *simulation) execute(m *request, r *lockwait.Request, patient bool) (result any, waits bool, err error) {
 	switch {
 	case m.version != m.to.Version:
-		return nil, errStale
+		return nil, false, errStale
 	case s.chance(s.failed):
-		return nil, errFailed
+		return nil, false, errFailed
 	}
 	store := s.stores[m.to.store]
 	store.Observe(m.access)
 	snap, err := s.engine.Snapshot()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer snap.Close()
 	batch, err := store.Run(snap, m.access, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		result, batch, err = m.run(snap, m.to)
 		return batch, err
 	})
-	if err == nil && batch != nil {
-		if err = s.engine.Write(batch, engine.Buffered); err == nil {
-			err = s.recordCommits(batch)
-		}
-	}
 	if errors.As(err, new(*txn.TooOldError)) {
 		s.cover("too old")
 	}
-	s.history.checkError(m.text, err)
-	return result, err
+	if s.history.checkError(m.text, err); patient {
+		waits, deadlock := m.wait(store.waits, r, result, err)
+		if deadlock != nil {
+			s.cover("deadlock")
+		}
+		if waits || deadlock != nil {
+			return nil, waits, deadlock
+		}
+	}
+	if err == nil && batch != nil {
+		if err = s.engine.Write(batch, engine.Buffered); err == nil {
+			store.waits.Written(batch, m.access.StartTS)
+			err = s.recordCommits(batch)
+		}
+		s.history.checkError(m.text, err)
+	}
+	return result, false, err
+}
+
+// wait puts a command with this result into the table, if it is to wait. Error: lockwait.DeadlockError.
+func (c command) wait(table *lockwait.Table, r *lockwait.Request, result any, err error) (waits bool, _ error) {
+	var locked *txn.KeyIsLockedError
+	switch result := result.(type) {
+	case []txn.Pair:
+		locked = lockwait.ReadAwaits(result)
+	case txn.Prewritten:
+		locked = lockwait.PrewriteAwaits(r.StartTS, result)
+	case []txn.LockedKey:
+		wait, deadlock := table.Enqueue(r, c.lockKeys, err)
+		return wait != nil, deadlock
+	}
+	if locked != nil {
+		table.Watch(r, locked.Key)
+	}
+	return locked != nil, nil
 }

@@ -12,6 +12,7 @@ type swarm struct {
 	lostResponse int
 	repeated     int // the network delivers it again
 	failed       int // a store or the scheduler returns an unrelated error, without an effect
+	impatient    int // it doesn't wait for a lock in the store
 	fallback     int // of prewrites: the store can't meet the limit of a fast commit
 
 	// Percentages of transactions.
@@ -20,7 +21,7 @@ type swarm struct {
 	insert      int // its puts demand that there is no value
 	checkOnly   int // it checks a key that it doesn't write
 	unchecked   int // it is pessimistic, and wants no check of the keys that it has not locked
-	forced      int // its pessimistic locks pass newer versions
+	unforced    int // its pessimistic locks conflict with newer versions
 	causal      int // its fast commit takes no new timestamp
 
 	faults         []func(*simulation) // one of them happens now and then
@@ -38,7 +39,7 @@ func newSwarm(random *rand.Rand) swarm {
 	fault, feature := func() int { return pick(0, 0, 3, 15) }, func() int { return pick(0, 0, 30, 80) }
 	w := swarm{
 		slow: pick(0, 3, 10, 25), lostRequest: fault(), lostResponse: pick(0, 5, 25), repeated: fault(), failed: fault(), fallback: fault(),
-		abandoned: feature(), pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(),
+		impatient: pick(0, 0, 50, 100), abandoned: feature(), pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(), unforced: feature(),
 		collects: random.IntN(3) > 0, waitsForOldest: random.IntN(2) == 0,
 		readsAhead: random.IntN(6) == 0, clockStepMillis: int64(pick(1, 2000)),
 	}
@@ -47,7 +48,7 @@ func newSwarm(random *rand.Rand) swarm {
 		// Such a read breaks the protocol. Stores and clients survive it only without the features below: see doc/bugs-we-had.md.
 		w.faults = append(w.faults, (*simulation).readAhead)
 	} else {
-		w.unchecked, w.forced = feature(), feature()
+		w.unchecked = feature()
 		faults = append(faults, (*simulation).splitOrMerge)
 	}
 	for _, f := range faults {

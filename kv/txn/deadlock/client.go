@@ -26,14 +26,14 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 	return &Client{find: find, dial: options}
 }
 
-// Detect reports that a request waits for a lock of the transaction lockedBy, until ctx ends. Errors: lockwait.DeadlockError, if the
+// Detect reports that a request waits for a lock, until ctx ends. Errors: lockwait.DeadlockError, if the
 // transaction waits for itself; that of ctx; any other error means that no detector is reachable at present.
-func (c *Client) Detect(ctx context.Context, w lockwait.Wait, lockedBy uint64) error {
+func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
-	stream, err := storepb.NewDeadlockClient(conn).Detect(ctx, &storepb.DetectRequest{StartTs: w.StartTS, Key: w.Key, LockedBy: lockedBy})
+	stream, err := storepb.NewDeadlockClient(conn).Detect(ctx, fromWait(w))
 	if err != nil {
 		return err
 	}
@@ -41,8 +41,19 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait, lockedBy uint64) e
 	if err != nil {
 		return err
 	}
-	return &lockwait.DeadlockError{StartTS: w.StartTS, Key: w.Key, LockedBy: lockedBy,
-		Waiting: lockwait.Wait{StartTS: resp.GetStartTs(), Key: resp.GetKey()}}
+	deadlock := &lockwait.DeadlockError{}
+	for _, w := range resp.GetCycle() {
+		deadlock.Cycle = append(deadlock.Cycle, toWait(w))
+	}
+	return deadlock
+}
+
+func fromWait(w lockwait.Wait) *storepb.LockWait {
+	return &storepb.LockWait{StartTs: w.StartTS, Key: w.Key, LockedBy: w.LockedBy, Tag: w.Tag}
+}
+
+func toWait(w *storepb.LockWait) lockwait.Wait {
+	return lockwait.Wait{StartTS: w.GetStartTs(), Key: w.GetKey(), LockedBy: w.GetLockedBy(), Tag: w.GetTag()}
 }
 
 // connect returns a connection to the detector.

@@ -43,7 +43,7 @@ func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) 
 	t.Helper()
 	ctx, leave := context.WithTimeout(t.Context(), stepLimit)
 	ended := make(chan error, 1)
-	go func() { ended <- c.Detect(ctx, lockwait.Wait{StartTS: startTS, Key: []byte(key)}, lockedBy) }()
+	go func() { ended <- c.Detect(ctx, lockwait.Wait{StartTS: startTS, Key: []byte(key), LockedBy: lockedBy}) }()
 	t.Cleanup(leave)
 	return ended, leave
 }
@@ -69,8 +69,8 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	closing, _ := wait(t, three, 30, "c", 10)
 	var deadlock *lockwait.DeadlockError
 	require.ErrorAs(t, <-closing, &deadlock)
-	assert.Equal(t, lockwait.DeadlockError{StartTS: 30, Key: []byte("c"), LockedBy: 10,
-		Waiting: lockwait.Wait{StartTS: 20, Key: []byte("b")}}, *deadlock)
+	assert.Equal(t, []lockwait.Wait{{StartTS: 10, Key: []byte("a"), LockedBy: 20}, {StartTS: 20, Key: []byte("b"), LockedBy: 30},
+		{StartTS: 30, Key: []byte("c"), LockedBy: 10}}, deadlock.Cycle)
 	assert.Empty(t, first, "one failed request is enough")
 	assert.Empty(t, second)
 

@@ -27,11 +27,15 @@ func NewDetector() *Detector { return &Detector{waits: lockwait.New()} }
 func (d *Detector) Register(g grpc.ServiceRegistrar) { storepb.RegisterDeadlockServer(g, d) }
 
 // Detect implements storepb.DeadlockServer.
-func (d *Detector) Detect(req *storepb.DetectRequest, stream grpc.ServerStreamingServer[storepb.DetectResponse]) error {
+func (d *Detector) Detect(req *storepb.LockWait, stream grpc.ServerStreamingServer[storepb.DetectResponse]) error {
 	id, err := d.add(req)
 	var deadlock *lockwait.DeadlockError
 	if errors.As(err, &deadlock) {
-		return stream.Send(&storepb.DetectResponse{StartTs: deadlock.Waiting.StartTS, Key: deadlock.Waiting.Key})
+		resp := &storepb.DetectResponse{}
+		for _, w := range deadlock.Cycle {
+			resp.Cycle = append(resp.Cycle, fromWait(w))
+		}
+		return stream.Send(resp)
 	}
 	<-stream.Context().Done()
 	d.mu.Lock()
@@ -40,9 +44,11 @@ func (d *Detector) Detect(req *storepb.DetectRequest, stream grpc.ServerStreamin
 	return nil
 }
 
-func (d *Detector) add(req *storepb.DetectRequest) (id uint64, err error) {
+func (d *Detector) add(req *storepb.LockWait) (id uint64, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lastID++
-	return d.lastID, d.waits.Add(lockwait.Wait{ID: d.lastID, StartTS: req.GetStartTs(), Key: req.GetKey()}, req.GetLockedBy())
+	w := toWait(req)
+	w.ID = d.lastID
+	return w.ID, d.waits.Add(w)
 }

@@ -13,6 +13,5 @@
 //
 // # What it leaves out
 //
-// A new detector knows no waits, and so it can miss a cycle at first. But a store lets a request wait for a second at most. Then the client
-// sends it again, and the store reports the wait to the new detector.
+// A new detector knows no waits, and so it can miss a cycle at first. But a store reports each wait again after a second.
 package deadlock

@@ -1,55 +1,35 @@
-// Package lockwait decides which requests wait for the locks of transactions, which one goes on when a lock is released, and
-// which must not wait because that would be a deadlock. It has no goroutines and no clock. Package server does the waiting.
-//
-//	KeyIsLocked ──► Add ──► waits ──┬─► Released: the oldest transaction tries again
-//	                 │              └─► Remove: its time is over, or its client has left
-//	                 ▼
-//	           DeadlockError
-//
-// The other requests then wait for that transaction, or for a new transaction that took the lock first (see Locked).
-//
-// A deadlock is a cycle of transactions each of which waits for a lock of the next one:
-//
-//	transaction 10 ── waits for key b, locked by ──► transaction 20
-//	       ▲                                              │
-//	       └───────── locked by, waits for key a ─────────┘
-//
-// # Invariants
-//
-//  1. A request that would close a cycle of waiting requests doesn't wait.
-//  2. When a lock is released, the waiting transaction that began first goes on, and no other one.
-//  3. A released lock is never forgotten: a request that was woken and doesn't take the lock must report that with Released.
-//
-// # What it leaves out
-//
-// Deadlocks over several stores: a queue knows the requests of its own store only. See package deadlock.
+// Queue: the requests that wait for pessimistic locks, by key and age.
+
 package lockwait
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Wait is a request that waits for a lock.
 type Wait struct {
-	ID      uint64 // of the request
-	StartTS uint64 // of its transaction
-	Key     []byte // the key that is locked
+	ID       uint64 // of the request
+	StartTS  uint64 // of its transaction
+	Key      []byte
+	LockedBy uint64 // the transaction that has the lock, or that is about to take it
+	Tag      []byte // from the client, for reports
 }
 
 // DeadlockError : the transaction waits for a transaction that waits for it. Roll it back and start it again.
 type DeadlockError struct {
-	StartTS  uint64
-	Key      []byte // what it wants to lock
-	LockedBy uint64
-	// Waiting is the last wait of the cycle: a transaction that waits for StartTS, and the key.
-	Waiting Wait
+	// Cycle has the waits, each for the transaction of the next one. The last is the wait that was refused.
+	Cycle []Wait
 }
 
 func (e *DeadlockError) Error() string {
-	return fmt.Sprintf("deadlock: transaction %d waits for transaction %d on key %.32q, and transaction %d waits for it on key %.32q",
-		e.StartTS, e.LockedBy, e.Key, e.Waiting.StartTS, e.Waiting.Key)
+	var waits []string
+	for _, w := range e.Cycle {
+		waits = append(waits, fmt.Sprintf("transaction %d waits for %d on key %.32q", w.StartTS, w.LockedBy, w.Key))
+	}
+	return "deadlock: " + strings.Join(waits, ", ")
 }
 
 // Queue holds the waiting requests of a store. Make it with New. It must not be used by several goroutines at once.
@@ -61,8 +41,9 @@ type Queue struct {
 
 // line is the requests that wait for one key.
 type line struct {
-	holder  uint64 // the transaction that has the lock, or that is about to take it
 	waiting []Wait // the oldest transaction first
+	holder  uint64 // the transaction that has the lock; if the key is free, that of the first request
+	free    bool   // the lock is released, and the first request was woken
 }
 
 // New returns an empty queue.
@@ -70,19 +51,21 @@ func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Len returns the number of waiting requests.
+// Len returns the number of requests in the queue.
 func (q *Queue) Len() int { return len(q.requests) }
 
-// Add lets a request wait for a key. holder is the transaction that has the lock. Error: DeadlockError; then the request must not
-// wait.
-func (q *Queue) Add(w Wait, holder uint64) error {
-	q.Locked(w.Key, holder)
-	if last, found := q.path(holder, w.StartTS, map[uint64]bool{}); found {
-		return &DeadlockError{StartTS: w.StartTS, Key: w.Key, LockedBy: holder, Waiting: last}
-	}
+// Add puts a request into the queue, where it stays until Remove. From now on all requests for the key wait for w.LockedBy.
+// Error: DeadlockError; then the request is not added.
+func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
+	if l != nil && l.holder != w.LockedBy {
+		q.Locked(w.Key, w.LockedBy)
+	}
+	if path := q.path(w.LockedBy, w.StartTS, map[uint64]bool{}); path != nil {
+		return &DeadlockError{Cycle: append(path, w)}
+	}
 	if l == nil {
-		l = &line{holder: holder}
+		l = &line{holder: w.LockedBy}
 		q.keys[string(w.Key)] = l
 	}
 	at, _ := slices.BinarySearchFunc(l.waiting, w, func(a, b Wait) int {
@@ -94,50 +77,56 @@ func (q *Queue) Add(w Wait, holder uint64) error {
 	return nil
 }
 
-// path reports whether transaction "from" waits for transaction "to", directly or through others, and returns the last wait on
-// the way.
-func (q *Queue) path(from, to uint64, visited map[uint64]bool) (last Wait, found bool) {
+// path returns the waits by which transaction "from" waits for transaction "to", or nil if it doesn't.
+func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	visited[from] = true
 	for _, w := range q.transactions[from] {
-		holder := q.keys[string(w.Key)].holder
-		if holder == to {
-			return w, true
+		w.LockedBy = q.keys[string(w.Key)].holder
+		if w.LockedBy == to {
+			return []Wait{w}
 		}
-		if visited[holder] {
+		if visited[w.LockedBy] {
 			continue
 		}
-		if last, found = q.path(holder, to, visited); found {
-			return last, true
+		if rest := q.path(w.LockedBy, to, visited); rest != nil {
+			return slices.Insert(rest, 0, w)
 		}
 	}
-	return Wait{}, false
+	return nil
 }
 
-// Locked reports that a transaction has locked a key. It may have overtaken the requests that wait for the key.
+// Locked reports that a transaction has locked a key. The requests for the key wait for that transaction now.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
-		l.holder = startTS
+		l.holder, l.free = startTS, false
 	}
 }
 
-// Released reports that the lock of a key is free. It returns the request that goes on, if any waits for the key. That request no
-// longer waits. If it doesn't take the lock, and doesn't wait again, Released must be called again.
-func (q *Queue) Released(key []byte) (id uint64, ok bool) {
+// Released reports that the lock of a key is free. It returns the request to wake, if any waits for the key: that of the oldest
+// transaction. The other requests wait for that transaction now.
+func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
 		return 0, false
 	}
-	first := l.waiting[0]
-	l.holder = first.StartTS
-	q.Remove(first.ID)
-	return first.ID, true
+	l.holder, l.free = l.waiting[0].StartTS, true
+	return l.waiting[0].ID, true
 }
 
-// Remove ends the wait of a request. A request that doesn't wait is ignored.
-func (q *Queue) Remove(id uint64) {
+// Reserved returns the transaction whose request was woken for a free key, and has neither locked it nor left; otherwise 0.
+func (q *Queue) Reserved(key []byte) (startTS uint64) {
+	if l := q.keys[string(key)]; l != nil && l.free {
+		return l.holder
+	}
+	return 0
+}
+
+// Remove takes a request out of the queue; an unknown one is ignored. If the request was woken and the key is still free, Remove
+// returns the next request to wake, as Released does.
+func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
-		return
+		return 0, false
 	}
 	same := func(other Wait) bool { return other.ID == id }
 	delete(q.requests, id)
@@ -147,7 +136,23 @@ func (q *Queue) Remove(id uint64) {
 		delete(q.transactions, w.StartTS)
 	}
 	l := q.keys[string(w.Key)]
+	woken := l.free && same(l.waiting[0])
 	if l.waiting = slices.DeleteFunc(l.waiting, same); len(l.waiting) == 0 {
 		delete(q.keys, string(w.Key))
 	}
+	if woken {
+		return q.Released(w.Key)
+	}
+	return 0, false
+}
+
+// Waits returns the requests that wait for another transaction, by ID. LockedBy is that transaction, which may have changed since Add.
+func (q *Queue) Waits() (waits []Wait) {
+	for _, w := range q.requests {
+		if w.LockedBy = q.keys[string(w.Key)].holder; w.LockedBy != w.StartTS {
+			waits = append(waits, w)
+		}
+	}
+	slices.SortFunc(waits, func(a, b Wait) int { return cmp.Compare(a.ID, b.ID) })
+	return waits
 }

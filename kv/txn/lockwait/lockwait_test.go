@@ -1,110 +1,165 @@
 package lockwait
 
 import (
+	"bytes"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
-func wait(id, startTS uint64, key string) Wait {
-	return Wait{ID: id, StartTS: startTS, Key: []byte(key)}
+func wait(id, startTS uint64, key string, lockedBy uint64) Wait {
+	return Wait{ID: id, StartTS: startTS, Key: []byte(key), LockedBy: lockedBy}
 }
 
+// woken returns the request that a call wakes, or 0.
+func woken(id uint64, _ bool) uint64 { return id }
+
 func TestOldestTransactionGoesOnFirst(t *testing.T) {
+	q, a := New(), []byte("a")
+	require.NoError(t, q.Add(wait(1, 30, "a", 10)))
+	require.NoError(t, q.Add(wait(2, 20, "a", 10)))
+	require.NoError(t, q.Add(wait(3, 15, "b", 10)))
+	assert.Zero(t, q.Reserved(a))
+	assert.Equal(t, uint64(2), woken(q.Released(a)))
+	assert.Equal(t, uint64(20), q.Reserved(a))
+	q.Locked(a, 20)
+	assert.Zero(t, woken(q.Remove(2)), "the key is locked")
+	assert.Equal(t, []Wait{wait(1, 30, "a", 20), wait(3, 15, "b", 10)}, q.Waits())
+}
+
+func TestWokenRequestThatLeavesPassesTheKeyOn(t *testing.T) {
 	q := New()
-	require.NoError(t, q.Add(wait(1, 30, "a"), 10))
-	require.NoError(t, q.Add(wait(2, 20, "a"), 10))
-	require.NoError(t, q.Add(wait(3, 15, "b"), 10))
-	for _, want := range []uint64{2, 1} {
-		id, ok := q.Released([]byte("a"))
-		assert.True(t, ok)
-		assert.Equal(t, want, id)
+	for id := range uint64(3) {
+		require.NoError(t, q.Add(wait(1+id, 20+id, "a", 10)))
 	}
-	_, ok := q.Released([]byte("a"))
-	assert.False(t, ok)
-	assert.Equal(t, 1, q.Len())
+	require.Equal(t, uint64(1), woken(q.Released([]byte("a"))))
+	assert.Zero(t, woken(q.Remove(2)), "it was not woken")
+	assert.Equal(t, uint64(3), woken(q.Remove(1)))
+	assert.Zero(t, woken(q.Remove(3)))
+	assert.Zero(t, q.Reserved([]byte("a")))
 }
 
 func TestDeadlock(t *testing.T) {
 	q := New()
-	require.NoError(t, q.Add(wait(1, 10, "b"), 20))
-	require.NoError(t, q.Add(wait(2, 20, "c"), 30))
-	require.NoError(t, q.Add(wait(3, 40, "c"), 30))
-	err := q.Add(wait(4, 30, "a"), 10)
-	assert.Equal(t, &DeadlockError{StartTS: 30, Key: []byte("a"), LockedBy: 10, Waiting: wait(2, 20, "c")}, err)
-	assert.NoError(t, q.Add(wait(5, 30, "d"), 50))
+	require.NoError(t, q.Add(wait(1, 10, "b", 20)))
+	require.NoError(t, q.Add(wait(2, 20, "c", 30)))
+	require.NoError(t, q.Add(wait(3, 40, "c", 30)))
+	err := q.Add(wait(4, 30, "a", 10))
+	assert.Equal(t, &DeadlockError{Cycle: []Wait{wait(1, 10, "b", 20), wait(2, 20, "c", 30), wait(4, 30, "a", 10)}}, err)
+	assert.NoError(t, q.Add(wait(5, 30, "d", 50)))
 }
 
 func TestWaitersFollowTheNewHolder(t *testing.T) {
 	q := New()
-	require.NoError(t, q.Add(wait(1, 20, "a"), 10))
-	require.NoError(t, q.Add(wait(2, 30, "a"), 10))
-	id, _ := q.Released([]byte("a")) // 20 locks a, so 30 waits for 20
-	require.Equal(t, uint64(1), id)
-	assert.Error(t, q.Add(wait(3, 20, "b"), 30))
-	assert.NoError(t, q.Add(wait(4, 10, "b"), 30))
+	require.NoError(t, q.Add(wait(1, 20, "a", 10)))
+	require.NoError(t, q.Add(wait(2, 30, "a", 10)))
+	require.Equal(t, uint64(1), woken(q.Released([]byte("a")))) // 20 locks a, so 30 waits for 20
+	assert.Error(t, q.Add(wait(3, 20, "b", 30)))
+	assert.NoError(t, q.Add(wait(4, 10, "b", 30)))
 }
 
 func TestRemovedRequestsDoNotCount(t *testing.T) {
 	q := New()
-	require.NoError(t, q.Add(wait(1, 10, "b"), 20))
+	require.NoError(t, q.Add(wait(1, 10, "b", 20)))
 	q.Remove(1)
 	q.Remove(1)
-	assert.NoError(t, q.Add(wait(2, 20, "a"), 10))
+	assert.NoError(t, q.Add(wait(2, 20, "a", 10)))
 }
 
-// Transactions lock random keys in random order. All of them end, although none gives up waiting: every deadlock is found,
-// and no released lock is forgotten.
+// Transactions lock one or two random keys at a time, and some woken requests fail. All transactions end, although none gives up
+// waiting: every deadlock is found, and no released lock is forgotten. No transaction takes a key for which an older one waits.
 func TestAllTransactionsEnd(t *testing.T) {
-	for seed := range uint64(200) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		q, locks := New(), map[string]uint64{}
-		held := map[uint64][]string{}
-		waiting := map[uint64]bool{}
-		wants := map[uint64]string{}
-		for ts := uint64(1); ts <= 8; ts++ {
-			held[ts] = nil
+	type transaction struct {
+		Request
+		wants []txn.LockKey
+		held  int
+		wait  *Wait // its place in the queue
+		woken bool
+	}
+	for seed := range uint64(500) {
+		random, table, locks := rand.New(rand.NewPCG(seed, 0)), NewTable(), map[string]uint64{}
+		var running []*transaction
+		for ts := range uint64(8) {
+			x := &transaction{}
+			x.Request = Request{StartTS: ts + 1, Wake: func() { x.woken = true }}
+			running = append(running, x)
 		}
-		wake := func(key string) {
-			delete(locks, key)
-			if ts, ok := q.Released([]byte(key)); ok {
-				waiting[ts] = false
-			}
-		}
-		for step := 0; len(held) > 0; step++ {
+		for step := 0; len(running) > 0; step++ {
 			require.Less(t, step, 10000, "seed %d: transactions wait forever", seed)
-			ts := 1 + random.Uint64N(8)
-			keys, running := held[ts]
-			if !running || waiting[ts] {
+			at := random.IntN(len(running))
+			x := running[at]
+			if x.wait != nil && !x.woken {
 				continue
 			}
-			if wants[ts] == "" {
-				wants[ts] = string('a' + rune(random.IntN(5)))
+			if x.woken = false; x.wait == nil {
+				x.wants = []txn.LockKey{{Key: []byte{byte('a' + random.IntN(5))}}, {Key: []byte{byte('a' + random.IntN(5))}}}[random.IntN(2):]
 			}
-			key := wants[ts]
-			holder := locks[key]
-			var err error
-			switch {
-			case holder == 0:
-				locks[key] = ts
-				q.Locked([]byte(key), ts)
-				held[ts], wants[ts] = append(keys, key), ""
-			case holder == ts:
-				wants[ts] = ""
-			default:
-				err = q.Add(Wait{ID: ts, StartTS: ts, Key: []byte(key)}, holder)
-				waiting[ts] = err == nil
-			}
-			if err != nil || len(held[ts]) == 3 { // it rolls back, or commits
-				keys = held[ts]
-				delete(held, ts)
-				for _, key := range keys {
-					wake(key)
+			var result error
+			for _, k := range x.wants {
+				if holder := locks[string(k.Key)]; holder != 0 && holder != x.StartTS {
+					result = &txn.KeyIsLockedError{Key: k.Key, Lock: mvcc.Lock{StartTS: holder}}
 				}
 			}
+			if random.IntN(20) == 0 {
+				result = assert.AnError
+			}
+			var err error
+			if x.wait, err = table.Enqueue(&x.Request, x.wants, result); x.wait != nil {
+				continue
+			}
+			batch, failed := &engine.Batch{}, err != nil || result != nil
+			for _, k := range x.wants {
+				if !failed && locks[string(k.Key)] == 0 {
+					for _, older := range running[:at] {
+						require.False(t, older.wait != nil && bytes.Equal(older.wait.Key, k.Key),
+							"seed %d: transaction %d overtakes %d", seed, x.StartTS, older.StartTS)
+					}
+					locks[string(k.Key)], x.held = x.StartTS, x.held+1
+					mvcc.PutLock(batch, mvcc.NewKey(k.Key), mvcc.Lock{Kind: mvcc.KindPessimistic})
+				}
+			}
+			if failed || x.held >= 3 { // it rolls back, or commits
+				running = slices.Delete(running, at, at+1)
+				for _, key := range slices.Sorted(maps.Keys(locks)) {
+					if locks[key] == x.StartTS {
+						delete(locks, key)
+						mvcc.DeleteLock(batch, mvcc.NewKey([]byte(key)))
+					}
+				}
+			}
+			table.Written(batch, x.StartTS)
+			table.Leave(&x.Request)
 		}
-		assert.Zero(t, q.Len())
+		assert.Zero(t, table.queue.Len())
 	}
+}
+
+func TestAllWatchersAreWokenOnce(t *testing.T) {
+	table, wakes := NewTable(), 0
+	requests := make([]Request, 3)
+	for i := range requests {
+		requests[i].Wake = func() { wakes++ }
+		table.Watch(&requests[i], []byte("a"))
+	}
+	table.Leave(&requests[0])
+	batch := &engine.Batch{}
+	mvcc.DeleteLock(batch, mvcc.NewKey([]byte("a")))
+	table.Written(batch, 10)
+	table.Written(batch, 10)
+	assert.Equal(t, 2, wakes)
+	assert.Empty(t, table.watchers)
+}
+
+func TestPrewriteWaitsOnlyForOlderTransactions(t *testing.T) {
+	locks := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 10}}, {Lock: mvcc.Lock{StartTS: 30}}}
+	assert.Nil(t, PrewriteAwaits(20, txn.Prewritten{Locked: locks}))
+	assert.Same(t, locks[0], PrewriteAwaits(40, txn.Prewritten{Locked: locks}))
 }

@@ -117,7 +117,7 @@ func (c command) keys() [][]byte {
 }
 
 func (c command) read() txn.Read {
-	read := txn.Read{TS: c.numbers[0], IgnoreLocks: c.has("ignore-locks")}
+	read := txn.Read{TS: c.numbers[0], IgnoreLocks: c.has("ignore-locks"), CheckTS: c.has("check-ts")}
 	if c.has("resolved") {
 		read.Resolved = []uint64{c.ts("resolved")}
 	}
@@ -170,7 +170,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 		return string(value), nil, err
 	case "batch-get":
 		pairs, err := txn.BatchGet(snap, c.keys(), c.read())
-		return PairsText(pairs), nil, err
+		return PairsText(pairs), nil, cmp.Or(err, c.read().CheckKeys(snap, c.keys()))
 	case "scan":
 		options := txn.ScanOptions{Limit: 100, Reverse: c.has("reverse"), KeyOnly: c.has("keys"),
 			Start: []byte(c.options["from"]), End: []byte(c.options["to"])}
@@ -178,7 +178,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 			options.Limit = uint32(c.ts("limit"))
 		}
 		pairs, err := txn.Scan(snap, options, c.read())
-		return PairsText(pairs), nil, err
+		return PairsText(pairs), nil, cmp.Or(err, c.read().CheckScan(snap, options, pairs))
 	case "prewrite":
 		prewritten, batch, err := txn.Prewrite(snap, prewriteRequest(c))
 		return PrewrittenText(prewritten), batch, err
@@ -201,6 +201,8 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	case "heartbeat":
 		ttl, batch, err := txn.Heartbeat(snap, []byte(c.words[0]), start, c.ts("ttl"))
 		return fmt.Sprint(ttl), batch, err
+	case "resolve-keys":
+		batch, err = txn.ResolveKeys(snap, c.keys(), start, c.numbers[1])
 	case "resolve":
 		ended := map[uint64]uint64{start: c.numbers[1]}
 		keys, _, findErr := txn.FindLocks(snap, nil, ended)
@@ -233,7 +235,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 func prewriteRequest(c command) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
 		StartTS: c.numbers[0], TTL: 1000, TxnSize: uint64(len(c.words)),
-		MinCommitTS: c.ts("min-commit"), ForUpdateTS: c.ts("for-update"), Retry: c.has("retry"),
+		MinCommitTS: c.ts("min-commit"), ForUpdateTS: c.ts("for-update"), Retry: c.has("retry"), FastAssertions: c.has("fast"),
 		FastCommit: txn.FastCommit{
 			AsyncCommit: c.has("async"), OnePC: c.has("one-pc"), MaxReadTS: c.ts("max-read"), MaxCommitTS: c.ts("max-commit"),
 		},
@@ -414,7 +416,7 @@ func ErrorText(err error) string {
 		return "KeyIsLocked(" + printTS(locked.Lock.StartTS) + ")"
 	case errors.As(err, &conflict):
 		reasons := map[txn.ConflictReason]string{txn.Optimistic: "Optimistic", txn.PessimisticRetry: "PessimisticRetry",
-			txn.SelfRolledBack: "SelfRolledBack", txn.LazyUniquenessCheck: "LazyUniquenessCheck"}
+			txn.SelfRolledBack: "SelfRolledBack", txn.RCCheckTS: "RCCheckTS", txn.LazyUniquenessCheck: "LazyUniquenessCheck"}
 		return fmt.Sprintf("WriteConflict(%s, %s)", reasons[conflict.Reason], printTS(conflict.ConflictCommitTS))
 	case errors.As(err, &committed):
 		return "Committed(" + printTS(committed.CommitTS) + ")"

@@ -14,6 +14,7 @@ import (
 	"github.com/bufbuild/protocompile"
 	_ "github.com/pingcap/kvproto/pkg/brpb"
 	_ "github.com/pingcap/kvproto/pkg/coprocessor"
+	_ "github.com/pingcap/kvproto/pkg/deadlock"
 	_ "github.com/pingcap/kvproto/pkg/eraftpb"
 	_ "github.com/pingcap/kvproto/pkg/errorpb"
 	_ "github.com/pingcap/kvproto/pkg/import_sstpb"
@@ -38,6 +39,8 @@ var newer = []string{
 	"kvrpcpb.BatchGetRequest.need_commit_ts: the original has no field number 4",
 	"kvrpcpb.GetResponse.commit_ts: the original has no field number 7",
 	"kvrpcpb.KvPair.commit_ts: the original has no field number 4",
+	"kvrpcpb.Op.SharedLock: the original has no value 7",
+	"kvrpcpb.Op.SharedPessimisticLock: the original has no value 8",
 }
 
 func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {

@@ -173,7 +173,7 @@ func (c cluster) Rollback(_ context.Context, keys [][]byte, startTS uint64) erro
 // Resolve implements percolator.Cluster.
 func (c cluster) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	return c.write(keys, "resolve "+ts(startTS)+" "+ts(commitTS)+" on", startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-		return txn.Resolve(snap, keys, map[uint64]uint64{startTS: commitTS})
+		return txn.ResolveKeys(snap, keys, startTS, commitTS)
 	})
 }
 

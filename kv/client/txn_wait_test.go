@@ -1,0 +1,121 @@
+// Requests that wait for locks in the store, counted in virtual time.
+
+package client_test
+
+import (
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/proto/kvrpcpb"
+)
+
+// Each transaction keeps the lock for a round trip, so the last one waits for longer than a store waits for one holder.
+func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
+	const waiters = 200
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		var requests atomic.Int64
+		c := cluster.connect(&link{arrives: func(req any) bool {
+			if _, locks := req.(*kvrpcpb.PessimisticLockRequest); locks {
+				requests.Add(1)
+			}
+			return true
+		}})
+		key, first := []byte("counter"), begin(t, c)
+		require.NoError(t, first.LockKeys(t.Context(), key))
+		require.NoError(t, set(first, "counter", "0"))
+		var done sync.WaitGroup
+		for age := range waiters {
+			txn := begin(t, c)
+			done.Go(func() {
+				defer txn.Rollback()
+				time.Sleep(time.Duration(age*7%waiters) * time.Millisecond) // they arrive in another order
+				if assert.NoError(t, txn.LockKeys(t.Context(), key)) {
+					assert.Equal(t, strconv.Itoa(age), get(t, txn, "counter"), "the transactions before this one")
+					assert.NoError(t, set(txn, "counter", strconv.Itoa(age+1)))
+					assert.NoError(t, txn.Commit(t.Context()))
+				}
+			})
+		}
+		time.Sleep(2 * waiters * time.Millisecond)
+		require.NoError(t, first.Commit(t.Context()))
+		done.Wait()
+		assert.EqualValues(t, 1+waiters, requests.Load())
+	})
+}
+
+func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		var done sync.WaitGroup
+		for i := range 12 {
+			txn := begin(t, c)
+			done.Go(func() {
+				defer txn.Rollback()
+				time.Sleep(time.Duration(i) * time.Millisecond)
+				assert.NoError(t, txn.LockKeys(t.Context(), []byte("a")))
+				lock := cluster.locks()[0].Lock
+				assert.Greater(t, time.Until(time.UnixMilli(int64(lock.StartTS>>18+lock.TTL))), 2*time.Second)
+				time.Sleep(500 * time.Millisecond)
+			})
+		}
+		done.Wait()
+	})
+}
+
+// meetLock lets f send a request that meets the lock of an older transaction on the key a. That one commits when the request has
+// been in the store for the time held. It returns how many requests f has sent.
+func meetLock(t *testing.T, cluster *txnCluster, held time.Duration, f func(*client.Txn)) int64 {
+	commits := make(chan struct{})
+	writer := begin(t, cluster.connect(&link{arrives: func(req any) bool {
+		if commit, _ := req.(*kvrpcpb.CommitRequest); commit != nil && len(cluster.locks()) > 0 {
+			commits <- struct{}{}
+			time.Sleep(held)
+		}
+		return true
+	}}))
+	writer.Mode = client.AsyncCommit
+	require.NoError(t, set(writer, "a", "new"))
+	require.NoError(t, writer.Commit(t.Context()))
+	l := &link{}
+	other := begin(t, cluster.connect(l))
+	<-commits
+	f(other)
+	return l.sent.Load()
+}
+
+func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
+	for name, f := range map[string]func(*testing.T, *client.Txn){
+		"get": func(t *testing.T, txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) },
+		"scan": func(t *testing.T, txn *client.Txn) {
+			pairs, err := txn.Scan(t.Context(), client.ScanOptions{}, 1)
+			assert.NoError(t, err)
+			assert.Equal(t, []client.Pair{{Key: []byte("a"), Value: []byte("new")}}, pairs)
+		},
+		"prewrite": func(t *testing.T, txn *client.Txn) {
+			assert.NoError(t, set(txn, "a", "newer"))
+			assert.NoError(t, txn.Commit(t.Context()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+				begun := time.Time{}
+				assert.EqualValues(t, 1, meetLock(t, cluster, time.Millisecond, func(txn *client.Txn) { begun = time.Now(); f(t, txn) }))
+				assert.Equal(t, latency+time.Millisecond, time.Since(begun))
+			})
+		})
+	}
+}
+
+func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		sent := meetLock(t, cluster, 25*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
+		assert.EqualValues(t, 4, sent, "read, check the status, resolve the lock, read")
+	})
+}

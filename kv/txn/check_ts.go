@@ -1,0 +1,77 @@
+// Reads at the isolation level RCCheckTS. Under "read committed" each statement needs a new timestamp. A client can save that round
+// trip by using its last one, if the store says when that makes a difference.
+
+package txn
+
+import (
+	"bytes"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/mvcc"
+)
+
+// CheckKeys is CheckRange for single keys.
+func (read Read) CheckKeys(snap engine.Snapshot, keys [][]byte) error {
+	for i := 0; read.CheckTS && i < len(keys); i++ {
+		if err := read.checkRange(snap, keys[i], append(slices.Clip(keys[i]), 0), true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckScan is CheckRange for the keys that a Scan has passed in order to return pairs.
+func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pair) error {
+	if !read.CheckTS || options.Limit == 0 {
+		return nil
+	}
+	start, end := options.Start, options.End
+	if len(pairs) == int(options.Limit) {
+		if end = pairs[len(pairs)-1].Key; !options.Reverse {
+			end = append(slices.Clip(end), 0)
+		}
+	}
+	if options.Reverse {
+		start, end = end, start
+	}
+	return read.CheckRange(snap, start, end)
+}
+
+// CheckRange returns a WriteConflictError with RCCheckTS if the read has CheckTS, and a later timestamp might see something else
+// from start, inclusive, to end, exclusive: a key has a record above TS, or a lock that changes its value and that the client has not
+// resolved. An empty key is no bound. Errors: also those of the snapshot.
+func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
+	if !read.CheckTS {
+		return nil
+	}
+	return read.checkRange(snap, start, end, false)
+}
+
+// checkRange is CheckRange. If the range has only one key, its newest record decides.
+func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool) error {
+	conflict := func(key mvcc.Key, e WriteConflictError) (more bool, err error) {
+		if e.Key, err = mvcc.Key(bytes.Clone(key)).User(); err != nil {
+			return false, err
+		}
+		e.StartTS, e.Reason = read.TS, RCCheckTS
+		return false, &e
+	}
+	lower, upper := mvcc.NewBound(start), mvcc.NewBound(end)
+	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
+		if lock.Kind == mvcc.KindLock || lock.Kind == mvcc.KindPessimistic ||
+			slices.Contains(read.Resolved, lock.StartTS) || slices.Contains(read.Committed, lock.StartTS) {
+			return true, nil
+		}
+		return conflict(key, WriteConflictError{Primary: lock.Primary, ConflictStartTS: lock.StartTS})
+	})
+	if err != nil {
+		return err
+	}
+	return mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		if v.CommitTS <= read.TS {
+			return !oneKey, nil
+		}
+		return conflict(key, WriteConflictError{ConflictStartTS: v.StartTS, ConflictCommitTS: v.CommitTS})
+	})
+}

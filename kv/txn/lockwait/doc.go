@@ -1,0 +1,24 @@
+// Package lockwait decides which requests wait for the locks of transactions, which go on when a lock is released, and which must
+// not wait because that would be a deadlock. It has no goroutines and no clock. Package server and the simulator do the waiting.
+//
+//	LockKeys meets a lock ──────────► Table.Enqueue ──► Queue ──► the oldest transaction tries again ◄──┐
+//	                                        └──► DeadlockError                                          ├── Table.Written
+//	a read or prewrite meets a lock ► Table.Watch ──────────────► all of them try again ◄───────────────┘
+//
+// A deadlock is a cycle of transactions each of which waits for a lock of the next one:
+//
+//	transaction 10 ── waits for key b, locked by ──► transaction 20
+//	       ▲                                              │
+//	       └───────── locked by, waits for key a ─────────┘
+//
+// # Invariants
+//
+//  1. A request that would close a cycle of waiting requests doesn't wait.
+//  2. When a lock is released, the waiting transaction that began first goes on. A younger one can't take the lock meanwhile.
+//  3. A released lock is never forgotten: if the request that was woken leaves without the lock, the next one goes on.
+//  4. Reads and prewrites keep no place in the queue, and no request waits for them. Their drivers end their waits after a short time.
+//
+// # What it leaves out
+//
+// Deadlocks over several stores: a queue knows the requests of its own store only. See package deadlock.
+package lockwait
