@@ -127,6 +127,7 @@ var directions = map[string][]string{
 	"labs/...":           {"labs/...", "doc/style", "kv/sys/listener"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
+	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/sys/..."},      // project 6
 	"labs/study/request": {},
 	"labs/tests/explain": {},
 }

@@ -51,7 +51,7 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 }
 
 func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
-	numbers := []string{"zero", "one", "two", "three", "four", "five", "six", "seven", "eight"}
+	numbers := []string{"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve"}
 	hours := map[int][2]int{} // by project: least and most
 	for _, s := range course.Stages() {
 		estimate := strings.Fields(strings.ToLower(findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]))

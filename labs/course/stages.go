@@ -1216,4 +1216,6 @@ var stages = []Stage{
 	stage5c,
 	stage5d,
 	stage5e,
+	stage6a,
+	stage6b,
 }

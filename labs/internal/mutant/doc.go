@@ -15,7 +15,7 @@
 //	  [[mutant.edit]]
 //	  file = "kv/engine/badger/write.go"
 //	  old = '''text that occurs exactly once in the file'''
-//	  new = '''its replacement'''
+//	  new = '''its replacement'''            # with whole = true in place of old: the whole file
 //
 // Run builds one program that contains the changed functions of all entries, and selects one by an environment variable
 // (mutant schemata). Entries that change more than functions are built on their own.

@@ -7,11 +7,12 @@ import (
 	"fmt"
 )
 
-// Edit replaces a text that occurs exactly once in the file.
+// Edit replaces a text that occurs exactly once in the file, or the whole file.
 type Edit struct {
-	File string `toml:"file"`
-	Old  string `toml:"old"`
-	New  string `toml:"new"`
+	File  string `toml:"file"`
+	Old   string `toml:"old"`
+	New   string `toml:"new"`
+	Whole bool   `toml:"whole"` // New replaces the file, and Old is ignored
 }
 
 // Apply returns the files that the edits change. Edits are applied in order. It is an error if a file does not exist,
@@ -25,6 +26,9 @@ func Apply(tree Files, edits []Edit) (Files, error) {
 		}
 		if content == nil {
 			return nil, fmt.Errorf("edit of %s: there is no such file", e.File)
+		}
+		if e.Whole {
+			e.Old = string(content)
 		}
 		if n := bytes.Count(content, []byte(e.Old)); n != 1 || e.Old == "" {
 			return nil, fmt.Errorf("edit of %s: the text occurs %d times instead of once: %q",

@@ -77,18 +77,24 @@ func TestPathsOutsideTheTreeAreErrors(t *testing.T) {
 
 func TestEditMustMatchExactlyOnce(t *testing.T) {
 	tree := Files{"a.go": []byte("one two two")}
-	got, err := Apply(tree, []Edit{{"a.go", "one", "two"}, {"a.go", "two two two", "three"}})
+	got, err := Apply(tree, []Edit{{File: "a.go", Old: "one", New: "two"}, {File: "a.go", Old: "two two two", New: "three"}})
 	require.NoError(t, err)
 	assert.Equal(t, "three", string(got["a.go"]))
 	for want, e := range map[string]Edit{
-		"no such file": {"b.go", "one", "x"},
-		"2 times":      {"a.go", "two", "x"},
-		"0 times":      {"a.go", "three", "x"},
-		"the same":     {"a.go", "one", "one"},
-		"instead of":   {"a.go", "", "x"},
+		"no such file": {File: "b.go", Old: "one", New: "x"},
+		"2 times":      {File: "a.go", Old: "two", New: "x"},
+		"0 times":      {File: "a.go", Old: "three", New: "x"},
+		"the same":     {File: "a.go", Old: "one", New: "one"},
+		"instead of":   {File: "a.go", Old: "", New: "x"},
 	} {
 		_, err := Apply(tree, []Edit{e})
 		assert.ErrorContains(t, err, want, "%+v", e)
 	}
 	assert.Equal(t, "one two two", string(tree["a.go"]), "the tree was modified")
+}
+
+func TestEditCanReplaceTheWholeFile(t *testing.T) {
+	got, err := Apply(Files{"a.go": []byte("one")}, []Edit{{File: "a.go", Whole: true, New: "two"}})
+	require.NoError(t, err)
+	assert.Equal(t, "two", string(got["a.go"]))
 }

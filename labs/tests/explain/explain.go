@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Rule is a numbered invariant of a handout.
@@ -73,6 +75,14 @@ func Bytes(p []byte) string {
 		return "nil"
 	case len(p) > 40:
 		return fmt.Sprintf("%q… (%d bytes)", p[:16], len(p))
+	}
+	return fmt.Sprintf("%q", p)
+}
+
+// Text formats bytes whose encoding the learner has chosen: as they are if they are a line of text, and otherwise quoted.
+func Text(p string) string {
+	if line := strings.TrimSpace(p); utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl) {
+		return line
 	}
 	return fmt.Sprintf("%q", p)
 }

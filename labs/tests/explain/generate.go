@@ -38,6 +38,9 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if !strings.Contains(fmt.Sprint(c.panicked), "is not implemented") { // the panic of a stub says all
 			c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
 		}
+		if c.Reported != nil {
+			c.Reported()
+		}
 		if c.failure == "" {
 			// The panic is not recovered this time, so that it has the stack trace of the smallest case.
 			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)), t, stage, seed))
@@ -85,6 +88,9 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
 type Case struct {
 	testing.TB
+	// Reported, if the test sets it, is called for the one case whose failure is reported. It can write a file with details.
+	Reported func()
+
 	rng   *rand.Rand // nil in a replay
 	given []choices  // what a replay has left; given[0] belongs to the last element of made
 	made  []choices

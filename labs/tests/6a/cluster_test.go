@@ -1,0 +1,306 @@
+// A simulated group, and the steps from which all tests are made. No step assumes a certain timeout or a certain message.
+
+package stage6a_test
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/raft"
+)
+
+type message struct {
+	from, to int
+	data     string
+}
+
+type cluster struct {
+	t      *explain.Case
+	seed   uint64
+	hosts  group
+	flying []message
+	sent   [][]message // by receiver, each distinct message that was ever sent; nil if no test needs them
+
+	leaders   map[uint64]int // by term
+	accepted  []string
+	committed []string // the commands that some node has applied, in order
+
+	trace   []event
+	isProbe bool
+	probed  map[[sha256.Size]byte]bool // the probes that have passed
+}
+
+// run runs a test with n seeds, and shrinks a failure.
+func run(t *testing.T, n int, test func(t *explain.Case)) {
+	t.Helper()
+	explain.Generate(t, "6a", max(1, explain.Cases(n)), test)
+}
+
+func newCluster(t *explain.Case, size int) *cluster {
+	return newSeededCluster(t, size, uint64(t.IntN(1000)))
+}
+
+func newSeededCluster(t *explain.Case, size int, seed uint64) *cluster {
+	c := &cluster{t: t, seed: seed, sent: make([][]message, size+1), leaders: map[uint64]int{}, probed: map[[sha256.Size]byte]bool{}}
+	for i := range size {
+		c.hosts = append(c.hosts, &host{c: c, id: i + 1})
+	}
+	c.say("a new group: %v", c.hosts)
+	for _, h := range c.hosts {
+		h.start()
+	}
+	return c
+}
+
+func (c *cluster) nodes(ids ...int) (g group) {
+	for _, id := range ids {
+		g = append(g, c.hosts[id-1])
+	}
+	return g
+}
+
+func (g group) without(others ...*host) group {
+	return slices.DeleteFunc(slices.Clone(g), func(h *host) bool { return slices.Contains(others, h) })
+}
+
+// leader returns the leader with the highest term, or nil.
+func (g group) leader() (leader *host) {
+	for _, h := range g {
+		if h.leader && (leader == nil || h.term > leader.term) {
+			leader = h
+		}
+	}
+	return leader
+}
+
+func (c *cluster) deliver(m message) {
+	h := c.hosts[m.to-1]
+	c.trace = append(c.trace, event{node: m.to, from: m.from, text: m.data})
+	h.call(func() { h.node.Step(m.from, []byte(m.data)) })
+}
+
+// take empties the network, and returns the messages within each of the groups. The others are lost.
+func (c *cluster) take(groups ...group) []message {
+	all := c.flying
+	c.flying = nil
+	return slices.DeleteFunc(all, func(m message) bool {
+		return !slices.ContainsFunc(groups, func(g group) bool {
+			return slices.Contains(g, c.hosts[m.from-1]) && slices.Contains(g, c.hosts[m.to-1])
+		})
+	})
+}
+
+// pass lets time pass for the groups, each with a healthy network of its own.
+func (c *cluster) pass(ticks int, groups ...group) {
+	for range ticks {
+		for _, m := range c.take(groups...) {
+			c.deliver(m)
+		}
+		for _, h := range slices.Concat(groups...) {
+			h.tick()
+		}
+	}
+}
+
+// round delivers the messages within a group. A receiver that is silent gets a tick, because it may work in batches.
+func (c *cluster) round(g group) {
+	messages := c.take(g)
+	for _, m := range messages {
+		c.deliver(m)
+	}
+	for _, h := range g {
+		if slices.ContainsFunc(messages, func(m message) bool { return m.to == h.id }) && !c.sends(h) {
+			h.tick()
+		}
+	}
+}
+
+func (c *cluster) sends(h *host) bool {
+	return slices.ContainsFunc(c.flying, func(m message) bool { return m.from == h.id })
+}
+
+// timeout lets time pass for one node until it sends something: a heartbeat, or a request for votes.
+func (c *cluster) timeout(h *host) {
+	for ticks, before := 0, len(c.flying); ticks <= raft.MaxElectionTicks && len(c.flying) == before; ticks++ {
+		h.tick()
+	}
+}
+
+// exchange is a round in a group whose first node keeps the conversation going.
+func (c *cluster) exchange(g group) {
+	if c.flying = c.take(g); len(c.flying) == 0 {
+		c.timeout(g[0])
+	}
+	c.round(g)
+}
+
+// replicate runs some exchanges.
+func (c *cluster) replicate(g group, rounds int) {
+	c.say("messages pass between %v; rounds: %d", g, rounds)
+	for range rounds {
+		c.exchange(g)
+	}
+}
+
+// elect tries to make the first node of a group the leader, with the votes of the others. Its first messages as the leader are
+// then still in flight.
+func (c *cluster) elect(g group) bool {
+	c.say("node %d campaigns, and reaches only %v", g[0].id, g[1:])
+	return c.campaign(g)
+}
+
+func (c *cluster) campaign(g group) bool {
+	for attempt := 0; attempt < 5 && !g[0].leader; attempt++ {
+		if attempt == 3 { // voters may refuse as long as they believe in a leader (dissertation §4.2.3)
+			for _, voter := range g[1:] {
+				for i := 0; i == 0 || voter.leader && i < raft.MaxElectionTicks; i++ {
+					c.timeout(voter)
+				}
+			}
+		}
+		c.flying = nil
+		c.timeout(g[0])
+		for i := 0; i < 12 && len(c.flying) > 0 && !g[0].leader; i++ {
+			c.round(g)
+		}
+	}
+	return g[0].leader
+}
+
+func (c *cluster) propose(h *host, commands int) {
+	for i := range commands {
+		if i == 0 {
+			c.say("a client calls Propose on node %d", h.id)
+		}
+		h.propose("")
+	}
+}
+
+func (c *cluster) restart(g ...*host) {
+	c.say("a crash and a restart of %v", group(g))
+	for _, h := range g {
+		h.start()
+	}
+}
+
+// agree gives a group a healthy network, until all of its nodes have applied a new command. It returns the leader.
+func (c *cluster) agree(g group) *host {
+	c.say("the network is healthy for %v, and each new leader gets a command", g)
+	return c.await(g, len(g))
+}
+
+// await lets time pass until enough nodes have applied a new command.
+func (c *cluster) await(g group, enough int) *host {
+	// Time for twenty elections, and for a follower that finds its place in the log and catches up one entry at a time.
+	limit := 20*raft.MaxElectionTicks + 50*len(c.accepted)
+	var command string
+	var term uint64
+	for range limit {
+		leader := g.leader()
+		if leader != nil && (command == "" || leader.term != term) {
+			command, term = leader.propose(""), leader.term
+		}
+		c.pass(1, g)
+		if at, done := slices.Index(c.committed, command), 0; at >= 0 {
+			for _, h := range g {
+				if h.applied > at {
+					done++
+				}
+			}
+			if leader := g.leader(); done >= enough && leader != nil {
+				return leader
+			}
+		}
+	}
+	var got []string
+	for _, h := range g {
+		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d", h.id, h.term, h.leader, h.applied))
+	}
+	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", limit), "%s", strings.Join(got, "\n"))
+	return nil
+}
+
+// fork returns a copy of the cluster in which all nodes have crashed, and all messages are lost.
+func (c *cluster) fork() *cluster {
+	f := &cluster{t: c.t, seed: c.seed, leaders: maps.Clone(c.leaders), probed: c.probed,
+		accepted: slices.Clip(c.accepted), committed: slices.Clip(c.committed), trace: slices.Clip(c.trace)}
+	for _, h := range c.hosts {
+		f.hosts = append(f.hosts, &host{c: f, id: h.id, disk: h.disk})
+	}
+	return f
+}
+
+// fingerprint identifies the disks of a group together with other facts.
+func (g group) fingerprint(facts ...any) [sha256.Size]byte {
+	text := fmt.Append(nil, facts...)
+	for _, h := range g {
+		text = append(fmt.Append(text, h.id, len(h.disk)), h.disk...)
+	}
+	return sha256.Sum256(text)
+}
+
+// probe checks on a copy that a majority can continue alone, and has all committed commands. So a premature commit fails at once,
+// and not only if the right nodes happen to crash next. The first node campaigns first.
+func (c *cluster) probe(majority group) {
+	id := majority.fingerprint(len(c.committed), strings.Join(c.committed, " "))
+	if len(c.committed) == 0 || c.probed[id] {
+		return
+	}
+	f := c.fork()
+	f.isProbe = true
+	var g group
+	for _, h := range majority {
+		g = append(g, f.hosts[h.id-1])
+	}
+	f.say("all nodes crash; the group continues from the disks of %v", g)
+	for _, h := range g {
+		h.start()
+	}
+	f.campaign(g)
+	f.await(g, 1)
+	c.probed[id] = true
+}
+
+// probeWeakest probes the majority that seems to know least.
+func (c *cluster) probeWeakest() {
+	g := slices.Clone(c.hosts)
+	slices.SortStableFunc(g, func(a, b *host) int { return cmp.Or(a.applied-b.applied, len(a.disk)-len(b.disk)) })
+	c.probe(g[:len(g)/2+1])
+}
+
+// probeAll probes each smallest majority.
+func (c *cluster) probeAll() {
+	for bits := range 1 << len(c.hosts) {
+		if g := c.hosts.subset(bits); len(g) == len(c.hosts)/2+1 {
+			slices.SortStableFunc(g, func(a, b *host) int { return len(a.disk) - len(b.disk) })
+			c.probe(g)
+		}
+	}
+}
+
+func (g group) subset(bits int) (some group) {
+	for i, h := range g {
+		if bits>>i&1 == 1 {
+			some = append(some, h)
+		}
+	}
+	return some
+}
+
+// repeat delivers messages that were sent earlier, whether or not they have arrived before.
+func (c *cluster) repeat(messages []message) {
+	for i, m := range messages {
+		if len(messages) <= 2 {
+			c.say("node %d gets an old message of node %d: %.120s", m.to, m.from, explain.Text(m.data))
+		} else if i == 0 {
+			c.say("node %d gets %d old messages", m.to, len(messages))
+		}
+		c.deliver(m)
+	}
+}

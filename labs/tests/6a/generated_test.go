@@ -1,0 +1,187 @@
+// Runs that no person has chosen: seeded faults, and all short histories of three nodes.
+
+package stage6a_test
+
+import (
+	"crypto/sha256"
+	"slices"
+	"testing"
+
+	"tinykv/labs/tests/explain"
+)
+
+func TestGeneratedFaults(t *testing.T) {
+	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5, 4, 1), false) })
+}
+
+func TestGeneratedFaultsWithSnapshots(t *testing.T) {
+	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), true) })
+}
+
+// simulate takes large steps, such as a whole election, because they reach in ten steps what single messages reach in thousands.
+// Messages that a step doesn't deliver are lost, or arrive in a later one.
+func simulate(t *explain.Case, size int, compacts bool) {
+	c := newCluster(t, size)
+	for range t.Steps(24) {
+		// Each step draws the same choices, so that shrinking one of them leaves the others alone.
+		kind, h, bits, a, b := t.IntN(16), explain.Pick(t, c.hosts...), t.IntN(1<<size), t.IntN(60), t.IntN(12)
+		if kind < 6 { // a step for a leader, which may be a deposed one
+			i := slices.IndexFunc(slices.Concat(c.hosts[h.id-1:], c.hosts), func(h *host) bool { return h.leader })
+			if i >= 0 {
+				h = c.hosts[(h.id-1+i)%size]
+			} else {
+				kind = 6
+			}
+		}
+		others := c.hosts.without(h)
+		g := append(group{h}, others.subset(bits)...)
+		switch {
+		case kind < 4:
+			if kind > 0 {
+				c.propose(h, 1+a%3)
+			}
+			if len(g) > 1 {
+				if c.replicate(g, 1+b/2); a >= 48 { // has it saved what it has just acknowledged?
+					c.restart(g[1])
+				}
+			}
+		case kind < 5:
+			c.propose(h, 1+a%3)
+		case kind < 6:
+			c.restart(h)
+		case kind < 8 && size > 1:
+			for len(g) <= size/2 {
+				rest := c.hosts.without(g...)
+				g = append(g, rest[a%len(rest)])
+			}
+			if !h.leader {
+				c.elect(g)
+			}
+		case kind < 9:
+			c.say("time passes for node %d until it sends something", h.id)
+			c.timeout(h)
+			c.repeatSome(h, a, b)
+		case kind < 12:
+			c.repeatSome(h, a, b)
+		case kind < 13:
+			c.restart(h)
+		case kind < 14:
+			c.arm(h, 1+b%3)
+		case kind < 15:
+			c.say("%d ticks pass, with a partition around %v", 1+a/2, g)
+			c.pass(1+a/2, g, c.hosts.without(g...))
+		default:
+			c.say("%d ticks pass in a network that loses, delays and reorders messages", 1+a/2)
+			for i := range 1 + a/2 {
+				c.disturb(i + b)
+				c.pass(1, c.hosts)
+			}
+		}
+		if compacts && t.OneIn(3) && h.applied > 0 {
+			c.compact(h)
+		}
+		c.probeWeakest()
+	}
+	for _, h := range c.hosts {
+		h.fuse = 0
+	}
+	c.agree(c.hosts)
+}
+
+// arm lets a node crash within a call, before its nth Save from now. It does nothing if n is 0.
+func (c *cluster) arm(h *host, n int) {
+	if h.fuse = n; n > 0 {
+		c.say("node %d will crash before its %s Save from now", h.id, []string{"first", "second", "third"}[n-1])
+	}
+}
+
+// repeatSome delivers a part of the messages that were ever sent to a node, forwards or backwards.
+func (c *cluster) repeatSome(h *host, position, kind int) {
+	old := slices.Clone(c.sent[h.id])
+	if kind%2 == 1 {
+		slices.Reverse(old)
+	}
+	if len(old) > 0 {
+		old = old[position%len(old):]
+		c.repeat(old[:min(len(old), []int{1, 3, 30}[kind/4])])
+	}
+}
+
+// disturb loses one of the messages in flight, reverses the others, and adds the one that was sent before the last to its receiver.
+func (c *cluster) disturb(choice int) {
+	if len(c.flying) == 0 {
+		return
+	}
+	i := choice % len(c.flying)
+	old := c.sent[c.flying[i].to]
+	c.flying = slices.Delete(c.flying, i, i+1)
+	slices.Reverse(c.flying)
+	if len(old) > 1 {
+		c.flying = append(c.flying, old[len(old)-2])
+	}
+}
+
+func TestSmallWorlds(t *testing.T) { search(t, 4, false) }
+
+func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
+
+// search tries all histories of three nodes with a few leaders in a row, breadth first. Each leader is elected by one other node,
+// gets a command or none, and exchanges any number of messages with its voter. Then all nodes crash. So a state is just the three
+// disks, and needs no knowledge of a node's types. Figure 8 has three leaders and a probe.
+func search(t *testing.T, leaders int, compacts bool) {
+	const (
+		maxRounds = 8
+		maxStates = 500 // that are continued: another design may have far more states than the reference
+	)
+	var states, continued int
+	run(t, 1, func(t *explain.Case) {
+		level, seen := []*cluster{newSeededCluster(t, 3, 1).fork()}, map[[sha256.Size]byte]bool{}
+		var next []*cluster
+		reign := func(from *cluster, leader, voter, commands int) {
+			c := from.fork()
+			g := c.nodes(leader, voter)
+			g[0].start()
+			g[1].start()
+			if !c.elect(g) {
+				return
+			}
+			c.propose(g[0], commands)
+			for round := 0; round <= maxRounds; round++ {
+				if round == 1 {
+					c.say("messages pass between %v", g)
+				}
+				if round > 0 {
+					c.exchange(g)
+				}
+				for _, h := range g {
+					if compacts && h.applied > 0 && round%4 == 0 {
+						h.compact()
+					}
+				}
+				if id := c.hosts.fingerprint(c.committed, len(c.accepted), c.leaders); !seen[id] {
+					seen[id] = true
+					c.probeAll()
+					state := c.fork()
+					state.say("all nodes crash and restart")
+					next = append(next, state)
+				}
+			}
+		}
+		continued = 0
+		for depth := range leaders {
+			level = level[:min(len(level), maxStates-continued)]
+			continued += len(level)
+			for _, state := range level {
+				for i, pair := range [][2]int{{1, 2}, {1, 3}, {2, 1}, {2, 3}, {3, 1}, {3, 2}} {
+					if depth > 0 || i == 0 { // at first all nodes are alike
+						reign(state, pair[0], pair[1], 0)
+						reign(state, pair[0], pair[1], 1)
+					}
+				}
+			}
+			level, next = next, nil
+		}
+		states = len(seen)
+	})
+	t.Logf("%d states, of which %d were continued", states, continued)
+}

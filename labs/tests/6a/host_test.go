@@ -1,0 +1,167 @@
+// The host of one node: its disk and its state machine, and the rules that each call must keep.
+
+package stage6a_test
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"tinykv/labs/textbook/raft"
+)
+
+// host implements raft.Host. Its state machine is a number: since all nodes apply the same commands, that says which ones it has.
+type host struct {
+	c       *cluster
+	id      int
+	node    raft.Node // nil: it is down
+	starts  uint64
+	disk    string
+	applied int
+
+	term   uint64 // the last Status
+	leader bool
+
+	fuse    int  // if above 0, the number of the Save before which it crashes
+	crashed bool // within the current call, whose further effects don't happen
+}
+
+func (h *host) start() {
+	h.starts++
+	h.applied, h.leader, h.crashed, h.fuse = 0, false, false, 0
+	random := rand.New(rand.NewPCG(h.c.seed, h.starts<<8|uint64(h.id)))
+	h.call(func() {
+		h.node = raft.New(raft.Config{ID: h.id, Size: len(h.c.hosts), Saved: []byte(h.disk), Rand: random, Host: h})
+	})
+}
+
+// call runs a method of the node, and checks its status afterwards.
+func (h *host) call(method func()) {
+	c, returned := h.c, false
+	defer func() {
+		if !returned { // the report of a panic needs the story too
+			c.t.Logf("%s", c.report())
+		}
+	}()
+	before := len(c.flying)
+	method()
+	term, leader := h.node.Status()
+	returned = true
+	// The order of the receivers doesn't matter, so a node may keep them in a map.
+	slices.SortStableFunc(c.flying[before:], func(a, b message) int { return cmp.Compare(a.to, b.to) })
+	if h.crashed {
+		h.start()
+		return
+	}
+	if leader && (!h.leader || term != h.term) {
+		c.note(event{verb: "leads term", node: h.id, text: strconv.FormatUint(term, 10)})
+		if first := c.leaders[term]; first != 0 {
+			c.fail(oneLeader, fmt.Sprintf("term %d has no other leader after node %d has won it", term, first), "node %d becomes its leader", h.id)
+		}
+		c.leaders[term] = h.id
+	}
+	h.term, h.leader = term, leader
+}
+
+func (h *host) Save(state []byte) {
+	if h.fuse--; h.fuse == 0 {
+		h.crashed = true
+		h.c.note(event{verb: "crashes before a Save, and restarts", node: h.id})
+	}
+	if !h.crashed {
+		h.disk = string(state)
+		h.c.trace = append(h.c.trace, event{verb: "saves", node: h.id, text: h.disk})
+	}
+}
+
+// maxFlying is far more messages than a correct group has in flight.
+const maxFlying = 5000
+
+func (h *host) Send(to int, data []byte) {
+	c, m := h.c, message{h.id, to, string(data)}
+	switch {
+	case h.crashed:
+		return
+	case to < 1 || to > len(c.hosts) || to == h.id:
+		c.fail(progress, fmt.Sprintf("messages go to other nodes, whose ids are 1 to %d", len(c.hosts)), "node %d sends to %d", h.id, to)
+	case len(c.flying) > maxFlying:
+		c.fail(stable, "a few messages in flight", "more than %d", maxFlying)
+	}
+	c.flying = append(c.flying, m)
+	if c.sent != nil && !slices.Contains(c.sent[to], m) {
+		c.sent[to] = append(c.sent[to], m)
+	}
+}
+
+func (h *host) Apply(command string) {
+	c := h.c
+	if h.crashed {
+		return
+	}
+	c.note(event{verb: "applies", node: h.id, text: command})
+	switch at := slices.Index(c.committed, command); {
+	case !slices.Contains(c.accepted, command):
+		c.fail(sameOrder, "only commands that a leader has accepted; entries of your own, such as a no-op, stay inside the node",
+			"node %d applies %.40q", h.id, command)
+	case at >= 0 && at < h.applied:
+		c.fail(sameOrder, "each command once", "node %d applies %.40s, which its state machine has already", h.id, command)
+	case h.applied == len(c.committed):
+		c.committed = append(c.committed, command)
+	case at != h.applied:
+		rule := sameOrder
+		if c.isProbe && at < 0 {
+			rule = survives
+		}
+		c.fail(rule, fmt.Sprintf("command number %d is %.40s, because a node has applied it there", h.applied+1, c.committed[h.applied]),
+			"node %d applies %.40s in its place", h.id, command)
+	}
+	h.applied++
+}
+
+const snapshotPrefix = "the state after command number "
+
+func (h *host) Restore(snapshot string) {
+	c := h.c
+	if h.crashed {
+		return
+	}
+	c.note(event{verb: "restores", node: h.id, text: snapshot})
+	n, err := strconv.Atoi(strings.TrimPrefix(snapshot, snapshotPrefix))
+	switch {
+	case err != nil || n > len(c.committed):
+		c.fail(snapshots, "a snapshot that a node got from Compact", "node %d restores %.60q", h.id, snapshot)
+	case n < h.applied:
+		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands that it has applied", h.id, h.applied), "it restores %s", snapshot)
+	}
+	h.applied = n
+}
+
+func (h *host) tick() { h.call(h.node.Tick) }
+
+func (h *host) compact() {
+	if h.applied > 0 {
+		h.c.note(event{verb: "compacts", node: h.id})
+		h.call(func() { h.node.Compact(snapshotPrefix + strconv.Itoa(h.applied)) })
+	}
+}
+
+// propose proposes a new command that ends with the suffix, and returns it.
+func (h *host) propose(suffix string) string {
+	c, wasLeader := h.c, h.leader
+	command, verb := "c"+strconv.Itoa(len(c.accepted)+1)+suffix, "accepts"
+	if wasLeader {
+		c.accepted = append(c.accepted, command)
+	} else {
+		command, verb = "refused", "is no leader, and gets the command"
+	}
+	c.note(event{verb: verb, node: h.id, text: command})
+	var accepted bool
+	h.call(func() { accepted = h.node.Propose(command) })
+	if accepted != wasLeader {
+		c.fail(oneLeader, fmt.Sprintf("Propose returns %t, as Status did", wasLeader), "%t", accepted)
+	}
+	return command
+}

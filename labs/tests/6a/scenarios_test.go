@@ -1,0 +1,308 @@
+// One scenario for each part of the algorithm. The hosts check the rules about safety in every call.
+
+package stage6a_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/raft"
+)
+
+// awaitLeader needs no replication.
+func (c *cluster) awaitLeader(g group) *host {
+	const limit = 20 * raft.MaxElectionTicks
+	c.say("the network is healthy for %v", g)
+	for i := 0; g.leader() == nil; i++ {
+		if c.pass(1, g); i == limit {
+			c.fail(progress, fmt.Sprintf("a leader within %d ticks", limit), "none; node %d is in term %d", g[0].id, g[0].term)
+		}
+	}
+	return g.leader()
+}
+
+func TestGroupElectsALeader(t *testing.T) {
+	run(t, 200, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 1, 2, 5))
+		c.awaitLeader(c.hosts)
+	})
+}
+
+func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
+	run(t, 10, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		c.awaitLeader(c.hosts)
+		c.pass(4*raft.MaxElectionTicks, c.hosts) // another election may have been under way
+		leader := c.awaitLeader(c.hosts)
+		term := leader.term
+		if c.pass(6*raft.MaxElectionTicks, c.hosts); !leader.leader || leader.term != term {
+			c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
+		}
+	})
+}
+
+func TestMajorityReplacesItsLeader(t *testing.T) {
+	run(t, 100, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 5))
+		c.awaitLeader(c.hosts.without(c.awaitLeader(c.hosts)))
+	})
+}
+
+func TestMinorityElectsNoLeader(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 2, 3, 4, 5))
+		g := c.hosts[:len(c.hosts)/2]
+		c.say("only %v can talk, and each message arrives three times", g)
+		for range 4 * raft.MaxElectionTicks {
+			for _, m := range c.take(g) {
+				c.deliver(m)
+				c.deliver(m)
+				c.deliver(m)
+			}
+			for _, h := range g {
+				if h.tick(); h.leader {
+					c.fail(oneLeader, fmt.Sprintf("no leader without a majority of the %d nodes", len(c.hosts)), "node %d leads", h.id)
+				}
+			}
+		}
+	})
+}
+
+func TestVoteSurvivesARestart(t *testing.T) {
+	run(t, 30, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		c.arm(c.hosts[t.IntN(2)], t.IntN(4))
+		c.elect(c.nodes(1, 2))
+		c.restart(c.nodes(1, 2)...)
+		c.elect(c.nodes(3, 1+t.IntN(2)))
+	})
+}
+
+func TestAllNodesApplyTheCommands(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 1, 2, 5))
+		leader := c.agree(c.hosts)
+		c.say("clients call Propose on all nodes")
+		for _, suffix := range []string{"", " \"two\"\nlines\x00, 世界", ""} {
+			for _, h := range c.hosts {
+				h.propose(suffix)
+			}
+		}
+		term, accepted := leader.term, slices.Clone(c.accepted[len(c.accepted)-3:])
+		if c.agree(c.hosts).term != term {
+			return // a new leader may drop them
+		}
+		for _, command := range accepted {
+			if !slices.Contains(c.committed, command) {
+				c.fail(progress, "all commands of a leader that stays are applied", "%q is missing", command)
+			}
+		}
+	})
+}
+
+func TestFollowerCatchesUp(t *testing.T) {
+	run(t, 10, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		rest := c.hosts.without(c.hosts.without(leader)[0])
+		c.propose(leader, 30)
+		c.agree(rest)
+		c.agree(c.hosts)
+	})
+}
+
+func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
+	run(t, 30, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		old := c.agree(c.hosts)
+		c.propose(old, 1+t.IntN(8))
+		leader := c.agree(c.hosts.without(old))
+		c.propose(leader, t.IntN(8))
+		c.agree(c.hosts.without(old))
+		c.agree(c.hosts.without(leader))
+		c.probeAll()
+		c.agree(c.hosts)
+	})
+}
+
+func TestCommandsSurviveARestartOfAllNodes(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 1, 5))
+		for range 3 {
+			c.agree(c.hosts)
+			c.probeAll()
+			c.restart(c.hosts...)
+		}
+	})
+}
+
+// The paper's figure 8, with three nodes. The long backlog is for a leader that appends a no-op, but limits the size of a message.
+func TestFigure8(t *testing.T) {
+	run(t, 1, func(t *explain.Case) {
+		for _, backlog := range []int{1, 130} {
+			c := newCluster(t, 3)
+			for _, step := range []struct{ leader, commands int }{{1, backlog}, {3, 1}, {1, 0}} {
+				if c.elect(c.nodes(step.leader, 2)) && step.commands > 0 {
+					c.propose(c.hosts[step.leader-1], step.commands)
+					c.restart(c.hosts...)
+				}
+			}
+			c.say("messages pass between nodes 1 and 2")
+			for i := 0; i < 3*backlog+10 && len(c.committed) == 0; i++ {
+				c.exchange(c.nodes(1, 2))
+			}
+			c.probe(c.nodes(3, 2))
+		}
+	})
+}
+
+// What node 1 has heard in its first term says nothing about the logs in its second.
+func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, 5)
+		first := c.hosts[0]
+		c.elect(c.nodes(1, 2, 3))
+		c.propose(first, 6)
+		c.replicate(c.nodes(1, 2), 16)
+		c.elect(c.nodes(3, 4, 5))
+		c.propose(c.hosts[2], 1)
+		c.replicate(c.nodes(3, 1, 4, 5), 12)
+		old := slices.Clone(c.sent[1])
+		c.elect(c.nodes(1, 4, 5))
+		c.propose(first, 1)
+		if t.OneIn(2) {
+			c.repeat(old)
+		}
+		c.replicate(c.nodes(1, 4), 8)
+		c.probeAll()
+	})
+}
+
+func TestOldMessagesDoNoHarm(t *testing.T) {
+	run(t, 15, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		g := c.hosts.without(c.hosts.without(leader)[0])
+		for range 3 {
+			c.agree(g)
+		}
+		for _, h := range g {
+			for _, m := range slices.Backward(slices.Clone(c.sent[h.id])) {
+				before := h.disk
+				if c.deliver(m); h.disk != before {
+					c.say("node %d has got an old message of node %d, and saves: %.120s", m.to, m.from, explain.Text(m.data))
+					c.probeAll()
+				}
+			}
+		}
+		c.agree(c.hosts)
+	})
+}
+
+func (c *cluster) compact(g ...*host) {
+	c.say("the application calls Compact on %v", group(g))
+	for _, h := range g {
+		h.compact()
+	}
+}
+
+func TestCompactShrinksTheDisk(t *testing.T) {
+	run(t, 1, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		c.say("clients propose 100 long commands")
+		for range 100 {
+			leader.propose(strings.Repeat(".", 100))
+			c.pass(2, c.hosts)
+		}
+		c.agree(c.hosts)
+		before := c.fork()
+		c.compact(c.hosts...)
+		c.agree(c.hosts)
+		for i, h := range c.hosts {
+			if was := len(before.hosts[i].disk); len(h.disk) > was/2 {
+				c.fail(snapshots, fmt.Sprintf("node %d saves at most half of its %d bytes", h.id, was), "%d bytes", len(h.disk))
+			}
+		}
+	})
+}
+
+func TestNodeRestartsFromItsSnapshot(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, explain.Pick(t, 3, 1))
+		for range 3 {
+			c.propose(c.agree(c.hosts), t.IntN(3))
+			c.pass(t.IntN(4), c.hosts)
+			c.compact(c.hosts...)
+			c.probeAll()
+			c.restart(c.hosts...)
+		}
+		c.agree(c.hosts)
+	})
+}
+
+func TestLaggingFollowerGetsASnapshot(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		behind := c.agree(c.hosts)
+		c.propose(behind, explain.Pick(t, 0, 2, 30))
+		rest := c.hosts.without(behind)
+		c.propose(c.agree(rest), 20)
+		leader := c.agree(rest)
+		c.compact(rest...)
+		if t.OneIn(2) {
+			c.say("messages pass between %v, until the second applies something", group{leader, behind})
+			for i, was := 0, behind.applied; i < 100 && behind.applied == was; i++ {
+				c.exchange(group{leader, behind})
+			}
+			c.restart(behind)
+		}
+		c.agree(group{leader, behind})
+		c.probeAll()
+		c.restart(behind)
+		c.agree(c.hosts)
+	})
+}
+
+// The follower gets the entries after all, so the snapshot that was meant for it is out of date when it arrives.
+func TestLateSnapshotDoesNoHarm(t *testing.T) {
+	run(t, 20, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		leader := c.agree(c.hosts)
+		behind := c.hosts.without(leader)[0]
+		rest, first := c.hosts.without(behind), len(c.sent[behind.id])
+		c.agree(rest)
+		entries := slices.Clone(c.sent[behind.id])
+		c.compact(leader)
+		c.agree(rest)
+		late := slices.Clone(c.sent[behind.id][len(entries):])
+		c.flying = nil
+		c.repeat(entries[first:])
+		c.agree(group{leader, behind})
+		c.propose(leader, 1)
+		c.replicate(group{leader, behind}, 1+t.IntN(4))
+		c.repeat(late)
+		c.probeAll()
+		c.agree(c.hosts)
+	})
+}
+
+func TestSameSeedGivesTheSameRun(t *testing.T) {
+	run(t, 5, func(t *explain.Case) {
+		var runs [2]*cluster
+		seed := uint64(t.IntN(1000))
+		for i := range runs {
+			c := newSeededCluster(t, 3, seed)
+			c.agree(c.hosts.without(c.agree(c.hosts)))
+			runs[i] = c
+		}
+		for i, e := range runs[0].trace {
+			if other := runs[1].trace[min(i, len(runs[1].trace)-1)]; e != other {
+				runs[0].fail(repeatable, fmt.Sprintf("a second run has the same event number %d: %.200s", i, e), "%.200s", other)
+			}
+		}
+	})
+}

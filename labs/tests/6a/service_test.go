@@ -1,0 +1,173 @@
+// The service on three real processes, which are copies of this test's program.
+
+package stage6a_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"math"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/launcher"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/service"
+)
+
+const serverEnv = "TINYKV_6A_SERVER"
+
+// The grader has its own TestMain, so a copy of this program becomes a server here.
+func init() {
+	if os.Getenv(serverEnv) == "" {
+		return
+	}
+	go func() { // as launcher.ExitWithParent does
+		_, _ = io.Copy(io.Discard, os.NewFile(3, "the test"))
+		os.Exit(1)
+	}()
+	id, _ := strconv.Atoi(os.Args[1])
+	log.Fatal(service.Serve(id, os.Args[3:], os.Args[2]))
+}
+
+// access is a get or a put of the only key. The value of a get is its output.
+type access struct {
+	put   bool
+	value string
+}
+
+var register = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, _ any) (bool, any) {
+		a := input.(access)
+		return a.put || a.value == state, a.value
+	},
+}
+
+type processes struct {
+	explain.History
+	t       *testing.T
+	dir     string
+	client  service.Client
+	servers [3]*launcher.Process
+
+	clock      atomic.Int64
+	mu         sync.Mutex
+	operations []porcupine.Operation
+}
+
+func (p *processes) start(ids ...int) {
+	self, err := os.Executable()
+	require.NoError(p.t, err)
+	// The grader's part of the program reads its standard input to the end, so the launcher's pipe moves to descriptor 3.
+	program := launcher.Program{Command: []string{"/bin/sh", "-c", `exec "$0" "$@" 3<&0 </dev/null`, self}, Env: []string{serverEnv + "=1"}}
+	for _, id := range ids {
+		p.Logf("server %d starts", id)
+		args := append([]string{strconv.Itoa(id), p.dir}, p.client...)
+		server, err := launcher.Start(program, filepath.Join(p.dir, fmt.Sprint("log", id)), args...)
+		require.NoError(p.t, err)
+		p.t.Cleanup(server.Kill)
+		p.servers[id-1] = server
+	}
+}
+
+func (p *processes) kill(ids ...int) {
+	for _, id := range ids {
+		p.Logf("kill -9 of server %d", id)
+		server := p.servers[id-1]
+		p.Check(server.Running(), "it has run until now", "%s", server.LastLine())
+		server.Kill()
+	}
+}
+
+// work lets three clients read and write. It begins with gets, since a put would hide that the last one is lost.
+func (p *processes) work() {
+	p.Logf("three clients get and put one key")
+	ctx, cancel := context.WithTimeout(p.t.Context(), 45*time.Second)
+	defer cancel()
+	var clients sync.WaitGroup
+	for range 3 {
+		clients.Go(func() {
+			for i := 0; i < 8 && ctx.Err() == nil; i++ {
+				p.access(ctx, i%2 == 1)
+			}
+		})
+	}
+	clients.Wait()
+	if ctx.Err() != nil {
+		var got []string
+		for i, server := range p.servers {
+			got = append(got, fmt.Sprintf("server %d: %s %s", i+1, p.client.Status(p.t.Context(), i+1), server.LastLine()))
+		}
+		p.Check(false, "the service answers", "%s", strings.Join(got, "\n"))
+	}
+}
+
+func (p *processes) access(ctx context.Context, put bool) {
+	call := p.clock.Add(1)
+	value, err := fmt.Sprint(call), error(nil)
+	if put {
+		err = p.client.Put(ctx, "k", value)
+	} else {
+		value, err = p.client.Get(ctx, "k")
+	}
+	operation := porcupine.Operation{Input: access{put, value}, Call: call, Return: p.clock.Add(1)}
+	if err != nil {
+		operation.Return = math.MaxInt64 // it may take effect at any later time
+	}
+	if p.mu.Lock(); put || err == nil {
+		p.operations = append(p.operations, operation)
+	}
+	p.mu.Unlock()
+}
+
+// leader returns the leader, or any server during an election.
+func (p *processes) leader() int {
+	for id := 1; id < 3; id++ {
+		if strings.Contains(p.client.Status(p.t.Context(), id), "leader=true") {
+			return id
+		}
+	}
+	return 3
+}
+
+func TestServiceOnThreeProcesses(t *testing.T) {
+	run(t, 1, func(t *explain.Case) { // a simulation explains a simple mistake better
+		c := newCluster(t, 3)
+		c.agree(c.hosts)
+	})
+	p := &processes{History: explain.History{T: t, Rule: linearizable}, t: t, dir: t.TempDir()}
+	for range p.servers {
+		addr, err := launcher.Reserve()
+		require.NoError(t, err)
+		t.Cleanup(addr.Release)
+		p.client = append(p.client, addr.String())
+	}
+	p.start(1, 2, 3)
+	p.work()
+	first := p.leader()
+	p.kill(first)
+	p.work()
+	p.start(first)
+	second := first%3 + 1
+	p.kill(second) // now the first must catch up, from a snapshot
+	p.work()
+	p.kill(first, second%3+1)
+	p.start(1, 2, 3)
+	p.work()
+	var history []string
+	for _, o := range p.operations {
+		history = append(history, fmt.Sprintf("%+v@%d", o.Input, o.Call))
+	}
+	p.Check(porcupine.CheckOperations(register, p.operations), "each get returns the last put", "%s", strings.Join(history, " "))
+}

@@ -1,0 +1,295 @@
+// Two stores, and clients that a test can stop before each request.
+
+package stage6b_test
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/smallworld"
+	"tinykv/labs/textbook/percolator"
+)
+
+const (
+	hour = 3_600_000 << 18 // as a difference of timestamps
+	// maxCalls is more than any transaction of these tests needs.
+	maxCalls = 300
+	// patience is the number of waits that a client grants.
+	patience = 3
+)
+
+var (
+	errNoReply  = errors.New("there is no reply")
+	errPatience = errors.New("the client has waited long enough")
+)
+
+// run runs a test with n seeds, and shrinks a failure.
+func run(t *testing.T, n int, test func(c *cluster)) {
+	t.Helper()
+	explain.Generate(t, "6b", max(1, explain.Cases(n)), func(t *explain.Case) { test(newCluster(t)) })
+}
+
+type cluster struct {
+	explain.History
+	t       *explain.Case
+	stores  [2]engine.Engine
+	clock   uint64
+	sent    []request
+	clients int
+	// wrap lets a test change the snapshots that Execute gets.
+	wrap func(engine.Snapshot) engine.Snapshot
+}
+
+type request struct{ client, key, data string }
+
+func newCluster(t *explain.Case) *cluster {
+	// The timestamps soon need another byte and another digit, which tests the order of versions.
+	c := &cluster{History: explain.History{T: t, Rule: progress}, t: t, clock: explain.Pick[uint64](t, 5, 250)}
+	for i := range c.stores {
+		var err error
+		c.stores[i], err = mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
+		c.Must("opening an engine", err)
+	}
+	return c
+}
+
+func (c *cluster) require(rule explain.Rule, ok bool, want, format string, args ...any) {
+	if !ok {
+		c.Rule = rule
+		c.Check(false, want, format, args...)
+	}
+}
+
+// execute runs a request on the store of its key.
+func (c *cluster) execute(r request) ([]byte, error) {
+	store := c.stores[r.key[0]%2]
+	snap, err := store.Snapshot()
+	c.Must("a snapshot", err)
+	defer snap.Close()
+	view := snap
+	if c.wrap != nil {
+		view = c.wrap(snap)
+	}
+	reply, writes, err := percolator.Execute(view, []byte(r.data))
+	c.require(progress, err == nil || c.wrap != nil, "Execute succeeds with "+explain.Text(r.data), "%s", explain.Error(err))
+	if err == nil && writes != nil {
+		c.Must("writing the batch of Execute", store.Write(writes, engine.Buffered))
+	}
+	return slices.Clone(reply), err
+}
+
+func (c *cluster) expire() {
+	c.Logf("an hour passes, so all locks expire")
+	c.clock += hour
+}
+
+// repeat executes a request again, or for the first time if it was lost.
+func (c *cluster) repeat(r request) {
+	reply, _ := c.execute(r)
+	c.Logf("late, from %s: %s -> %s", r.client, explain.Text(r.data), explain.Text(string(reply)))
+}
+
+// fault is what happens to a request.
+type fault int
+
+const (
+	none fault = iota
+	requestLost
+	replyLost
+	twice // the client gets the second reply
+)
+
+// client implements percolator.Cluster for one transaction.
+type client struct {
+	c       *cluster
+	name    string
+	startTS uint64
+	txn     percolator.Transaction
+
+	quiet      bool // the story leaves its requests out
+	fault      fault
+	calls      int
+	waits      int
+	unanswered bool
+	pause      func() // nil: it runs without a break
+}
+
+func (c *cluster) begin() *client {
+	c.clock++
+	return c.beginAt(c.clock)
+}
+
+func (c *cluster) beginAt(ts uint64) *client {
+	c.clients++
+	k := &client{c: c, name: fmt.Sprint("T", c.clients), startTS: ts}
+	c.Logf("%s begins at %s", k.name, smallworld.TS(ts))
+	k.txn = percolator.Begin(k, ts)
+	return k
+}
+
+func (k *client) count() {
+	k.calls++
+	k.c.require(progress, k.calls < maxCalls, k.name+" comes to an end", "it goes on and on")
+}
+
+func (k *client) Timestamp() uint64 {
+	if k.count(); k.pause != nil {
+		k.pause()
+	}
+	k.c.clock++
+	return k.c.clock
+}
+
+func (k *client) Wait() error {
+	k.count()
+	k.c.Logf("  %s waits", k.name)
+	if k.waits++; k.waits > patience {
+		return errPatience
+	}
+	return nil
+}
+
+func (k *client) Send(key string, data []byte) (reply []byte, err error) {
+	c, r := k.c, request{k.name, key, string(data)}
+	c.require(progress, key != "", "Send gets the key whose store is meant", "an empty key")
+	if k.count(); k.pause != nil {
+		k.pause()
+	}
+	c.sent = append(c.sent, r)
+	fault := k.fault
+	k.fault = none
+	if fault == twice {
+		_, _ = c.execute(r)
+	}
+	if fault != requestLost {
+		reply, err = c.execute(r)
+	}
+	if !k.quiet {
+		ending := [...]string{"", "the request is lost", ", but the reply is lost", ", from the second of two copies"}[fault]
+		c.Logf("  %s: %s -> %s%s", k.name, explain.Text(r.data), explain.Text(string(reply)), ending)
+	}
+	if err != nil || fault == requestLost || fault == replyLost {
+		k.unanswered = true
+		return nil, errNoReply
+	}
+	return reply, nil
+}
+
+// background prepares work that stops before each request and each timestamp. Each call of step runs it up to the next one, and reports
+// whether there is more. If step isn't called again, the client has died.
+func (k *client) background(work func()) (step func() bool) {
+	type death struct{}
+	next, stop := iter.Pull(func(yield func(bool) bool) {
+		dead := false
+		defer func() {
+			if dead {
+				_ = recover()
+			}
+		}()
+		k.pause = func() {
+			if dead = dead || !yield(true); dead {
+				panic(death{})
+			}
+		}
+		work()
+	})
+	k.c.t.Cleanup(stop)
+	more, _ := next()
+	return func() bool {
+		if more {
+			more, _ = next()
+		}
+		return more
+	}
+}
+
+// absent stands for no value.
+const absent = "(none)"
+
+// pairs are values by key.
+type pairs map[string]string
+
+// write writes keys and values, which alternate.
+func (k *client) write(words ...string) *client {
+	var calls []string
+	for pair := range slices.Chunk(words, 2) {
+		if pair[1] == absent {
+			calls = append(calls, fmt.Sprintf("Delete(%q)", pair[0]))
+			k.txn.Delete(pair[0])
+		} else {
+			calls = append(calls, fmt.Sprintf("Set(%q, %q)", pair[0], pair[1]))
+			k.txn.Set(pair[0], pair[1])
+		}
+	}
+	k.c.Logf("%s: %s", k.name, strings.Join(calls, ", "))
+	return k
+}
+
+func (k *client) get(key string) (string, error) {
+	value, found, err := k.txn.Get(key)
+	if err != nil {
+		k.c.Logf("%s: Get(%q) fails: %v", k.name, key, err)
+		return "", err
+	}
+	if !found {
+		value = absent
+	}
+	k.c.Logf("%s: Get(%q) returns %s", k.name, key, quote(value))
+	return value, nil
+}
+
+func quote(value string) string {
+	if value == absent {
+		return "no value"
+	}
+	return fmt.Sprintf("%q", value)
+}
+
+// read is a get that has no reason to fail.
+func (k *client) read(key string) string {
+	value, err := k.get(key)
+	k.c.require(progress, err == nil, "Get succeeds: no transaction that is alive has a lock", "%s", explain.Error(err))
+	return value
+}
+
+// expect reads keys, which alternate with the values that they must have.
+func (k *client) expect(rule explain.Rule, words ...string) {
+	for pair := range slices.Chunk(words, 2) {
+		got := k.read(pair[0])
+		k.c.require(rule, got == pair[1], fmt.Sprintf("%s reads %s", k.name, quote(pair[1])), "%s", quote(got))
+	}
+}
+
+func (k *client) commit() (uint64, error) {
+	ts, err := k.txn.Commit()
+	if err != nil {
+		k.c.Logf("%s: Commit fails: %v", k.name, err)
+	} else {
+		k.c.Logf("%s: Commit returns %s", k.name, smallworld.TS(ts))
+	}
+	k.c.require(truthful, k.unanswered || !errors.Is(err, percolator.ErrUndetermined), "a certain outcome: all requests got a reply", "%v", err)
+	return ts, err
+}
+
+// mustCommit commits writes that have no reason to fail.
+func (k *client) mustCommit() uint64 {
+	ts, err := k.commit()
+	k.c.require(progress, err == nil, "Commit succeeds", "%s", explain.Error(err))
+	k.c.require(truthful, ts > k.startTS, "a commit timestamp above the start timestamp", "%s", smallworld.TS(ts))
+	return ts
+}
+
+// load commits first values, in few lines of the story.
+func (c *cluster) load(words ...string) {
+	k := c.begin()
+	k.quiet = true
+	k.write(words...).mustCommit()
+}

@@ -1,0 +1,331 @@
+// One scenario for each part of the protocol. Those with a fault try it at each request, however many a design has.
+
+package stage6b_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/percolator"
+)
+
+func TestTransactionReadsItsOwnWrites(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		k := c.begin().write("a", "1", "b", "2", "a", "3", "b", absent, "c", "")
+		k.expect(snapshot, "a", "3", "b", absent, "c", "")
+	})
+}
+
+func TestCommitIsVisibleFromItsTimestampOn(t *testing.T) {
+	run(t, 5, func(c *cluster) {
+		ts := c.begin().write("a", "1", "b", "2").mustCommit()
+		c.begin().expect(snapshot, "a", "1", "b", "2", "c", absent)
+		c.beginAt(ts).expect(snapshot, "a", "1", "b", "2")
+		c.beginAt(ts-1).expect(snapshot, "a", absent, "b", absent)
+	})
+}
+
+func TestOldSnapshotsStay(t *testing.T) {
+	run(t, 10, func(c *cluster) {
+		values := []string{"1", "", absent, "2", absent, absent, "3"}
+		var readers []*client
+		for _, value := range values {
+			c.load("a", value)
+			readers = append(readers, c.begin())
+		}
+		for i, k := range readers {
+			k.expect(snapshot, "a", values[i])
+		}
+	})
+}
+
+func TestFirstCommitterWins(t *testing.T) {
+	run(t, 40, func(c *cluster) {
+		c.load("a", "old", "b", "old", "c", "old")
+		first, second, key := c.begin(), c.begin(), explain.Pick(c.t, "a", "b", "c")
+		if c.t.OneIn(2) {
+			first, second = second, first
+		}
+		want := pairs{"a": "old", "b": "old", "c": "old"}
+		want[key] = explain.Pick(c.t, "first", absent)
+		first.write(key, want[key]).mustCommit()
+		_, err := second.write("a", "second", "b", absent, "c", "second").commit()
+		c.require(conflicts, err != nil, "Commit fails", "no error")
+		c.begin().expect(truthful, "a", want["a"], "b", want["b"], "c", want["c"])
+		c.load("a", "new", "b", "new", "c", "new")
+	})
+}
+
+// transfer is a transaction that is stopped in the middle of its commit.
+type transfer struct {
+	*client
+	step     func() bool
+	done     bool
+	commitTS uint64
+	err      error
+}
+
+var (
+	before = []string{"a", "old", "b", "old", "c", "old"}
+	after  = []string{"a", "new", "b", absent, "c", ""}
+)
+
+// atEachStep runs a test for each point within a commit of three keys, and for each variant from 0 to n-1.
+func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
+	t.Helper()
+	for steps, ended := 0, false; !ended; steps++ {
+		for variant := range n {
+			run(t, 1, func(c *cluster) {
+				c.load(before...)
+				c.clock++ // for a transaction that began earlier
+				w := &transfer{client: c.begin().write(after...)}
+				w.step = w.background(func() {
+					w.commitTS, w.err = w.commit()
+					w.done = true
+				})
+				for range steps {
+					w.step()
+				}
+				ended = w.done
+				test(c, w, variant)
+			})
+		}
+	}
+}
+
+func (w *transfer) finish() {
+	for w.step() {
+	}
+}
+
+// outcome reads all keys, beginning with one of them. It checks that they are from before or after the transfer, and reports which.
+func (c *cluster) outcome(k *client, first int) (committed bool) {
+	for i := range 3 {
+		at := (first + i) % 3 * 2
+		got := k.read(before[at])
+		if i == 0 {
+			committed = got == after[at+1]
+		}
+		want := before[at+1]
+		if committed {
+			want = after[at+1]
+		}
+		c.require(atomic, got == want, fmt.Sprintf("all keys are old or all are new, so %s is %s", before[at], quote(want)), "%s", quote(got))
+	}
+	return committed
+}
+
+// checkAnswer compares what the client of a transfer was told with what has happened.
+func (c *cluster) checkAnswer(w *transfer, committed bool) {
+	switch {
+	case !w.done || errors.Is(w.err, percolator.ErrUndetermined):
+	case w.err == nil:
+		c.require(truthful, committed, w.name+" is committed, as it was told", "the old values")
+		c.beginAt(w.commitTS).expect(atomic, after...)
+		c.beginAt(w.commitTS-1).expect(atomic, before...)
+	default:
+		c.require(truthful, !committed, w.name+" is not committed, because it was told so", "the new values")
+	}
+}
+
+func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
+	atEachStep(t, 3, func(c *cluster, w *transfer, key int) {
+		c.clock += percolator.LockTTL - 1000
+		c.Logf("time passes, but less than LockTTL")
+		reader := c.begin()
+		got, err := reader.get(before[2*key])
+		c.require(progress, err == nil || reader.waits > patience, "Get succeeds, or waits until Wait fails", "%s", explain.Error(err))
+		w.finish()
+		c.require(alive, w.err == nil, w.name+" commits", "%s", explain.Error(w.err))
+		if err == nil {
+			c.beginAt(reader.startTS).expect(snapshot, before[2*key], got)
+		}
+	})
+}
+
+func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
+	// Just before it gets its commit timestamp, a transaction has all of its locks. So at some step the other one must lose.
+	var lost [6]bool
+	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
+		startTS := w.startTS - 1
+		if variant >= 3 {
+			c.clock++
+			startTS = c.clock
+		}
+		other, key, done := c.beginAt(startTS), before[variant%3*2], w.done
+		_, err := other.write(key, "other").commit()
+		now := c.clock
+		w.finish()
+		c.require(conflicts, err != nil || w.err != nil || startTS > w.commitTS, "one of the two fails", "both commit")
+		lost[variant] = lost[variant] || err != nil && w.commitTS > now
+		c.require(alive, !done || lost[variant], fmt.Sprintf("at some earlier step of %s, its lock stops the other writer of %s", w.name, key),
+			"at each step before its commit timestamp, the other writer makes %s fail", w.name)
+	})
+}
+
+func TestReaderFinishesForADeadClient(t *testing.T) {
+	atEachStep(t, 3, func(c *cluster, w *transfer, first int) {
+		c.Logf("the client of %s dies", w.name)
+		c.expire()
+		c.checkAnswer(w, c.outcome(c.begin(), first))
+	})
+}
+
+func TestWriterFinishesForADeadClient(t *testing.T) {
+	atEachStep(t, 3, func(c *cluster, w *transfer, key int) {
+		c.Logf("the client of %s dies", w.name)
+		c.expire()
+		reader := c.begin()
+		// A writer may give up after it has removed a lock.
+		if _, err := c.begin().write(before[2*key], "other").commit(); err != nil {
+			c.begin().write(before[2*key], "other").mustCommit()
+		}
+		c.checkAnswer(w, c.outcome(reader, key))
+	})
+}
+
+func TestSlowClientLearnsOfItsRollback(t *testing.T) {
+	atEachStep(t, 6, func(c *cluster, w *transfer, variant int) {
+		c.expire()
+		reader, key := c.begin(), before[variant%3*2]
+		got := reader.read(key)
+		if variant >= 3 {
+			for _, r := range slices.Clone(c.sent) {
+				if r.client == w.name {
+					c.repeat(r)
+				}
+			}
+		}
+		w.finish()
+		c.expire()
+		c.checkAnswer(w, c.outcome(c.begin(), 0))
+		c.beginAt(reader.startTS).expect(snapshot, key, got)
+	})
+}
+
+func TestCommitWithoutAReply(t *testing.T) {
+	atEachStep(t, 4, func(c *cluster, w *transfer, variant int) {
+		w.fault = []fault{requestLost, replyLost}[variant%2]
+		lost := len(c.sent)
+		w.finish()
+		if variant >= 2 && lost < len(c.sent) {
+			c.repeat(c.sent[lost])
+		}
+		c.expire()
+		c.checkAnswer(w, c.outcome(c.begin(), 2))
+	})
+}
+
+func TestRequestArrivesTwice(t *testing.T) {
+	atEachStep(t, 1, func(c *cluster, w *transfer, _ int) {
+		w.fault = twice
+		w.finish()
+		c.require(progress, w.err == nil, "Commit succeeds", "%s", explain.Error(w.err))
+		c.checkAnswer(w, c.outcome(c.begin(), 0))
+	})
+}
+
+func TestLateRequestsChangeNothing(t *testing.T) {
+	atEachStep(t, 1, func(c *cluster, w *transfer, _ int) {
+		c.Logf("the client of %s dies", w.name)
+		c.expire()
+		reader := c.begin()
+		committed := c.outcome(reader, 0)
+		c.load("a", "later", "b", "later", "c", "later")
+		old := slices.Clone(c.sent)
+		next := c.begin().write("a", "last", "b", "last", "c", "last")
+		step := next.background(func() { next.mustCommit() })
+		c.Logf("before each step of %s, all requests of earlier transactions arrive again", next.name)
+		for more := true; more; more = step() {
+			for _, r := range old {
+				_, _ = c.execute(r)
+			}
+		}
+		c.begin().expect(atomic, "a", "last", "b", "last", "c", "last")
+		c.require(atomic, c.outcome(c.beginAt(reader.startTS), 0) == committed, "the snapshot of "+reader.name+" stays", "it has changed")
+	})
+}
+
+// failing is a snapshot of which one call fails.
+type failing struct {
+	engine.Snapshot
+	calls *int // that are left before that one
+}
+
+func (f failing) fails() bool {
+	*f.calls--
+	return *f.calls == -1
+}
+
+func (f failing) Get(cf engine.CF, key []byte) ([]byte, error) {
+	if f.fails() {
+		return nil, engine.ErrCorrupt
+	}
+	return f.Snapshot.Get(cf, key)
+}
+
+func (f failing) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
+	if f.fails() {
+		return nil, engine.ErrCorrupt
+	}
+	it, err := f.Snapshot.Iterator(cf, opts)
+	return &failingIterator{Iterator: it, snapshot: f}, err
+}
+
+type failingIterator struct {
+	engine.Iterator
+	snapshot failing
+	err      error
+}
+
+func (it *failingIterator) moves() bool {
+	if it.snapshot.fails() {
+		it.err = engine.ErrCorrupt
+	}
+	return it.err == nil
+}
+
+func (it *failingIterator) First() bool            { return it.moves() && it.Iterator.First() }
+func (it *failingIterator) Last() bool             { return it.moves() && it.Iterator.Last() }
+func (it *failingIterator) Next() bool             { return it.moves() && it.Iterator.Next() }
+func (it *failingIterator) Prev() bool             { return it.moves() && it.Iterator.Prev() }
+func (it *failingIterator) SeekGE(key []byte) bool { return it.moves() && it.Iterator.SeekGE(key) }
+func (it *failingIterator) SeekLT(key []byte) bool { return it.moves() && it.Iterator.SeekLT(key) }
+func (it *failingIterator) Valid() bool            { return it.err == nil && it.Iterator.Valid() }
+func (it *failingIterator) Err() error             { return it.err }
+func (it *failingIterator) Close() error           { return errors.Join(it.Iterator.Close(), it.err) }
+
+func TestErrorsOfTheEngineAreReturned(t *testing.T) {
+	run(t, 1, func(c *cluster) {
+		c.load(before...)
+		c.begin().expect(snapshot, "a", "old")
+		for _, r := range c.sent {
+			for n, left := 0, -1; left < 0; n++ {
+				left = n
+				c.wrap = func(s engine.Snapshot) engine.Snapshot { return failing{s, &left} }
+				if _, err := c.execute(r); left < 0 && err == nil {
+					c.Logf("Execute of %s, whose read number %d fails: a Get, or the creation or a move of an iterator", explain.Text(r.data), n+1)
+					c.require(reported, false, "an error", "none")
+				}
+			}
+		}
+	})
+}
+
+func TestSameRepliesGiveTheSameRequests(t *testing.T) {
+	var first []request
+	for range 20 {
+		run(t, 1, func(c *cluster) {
+			c.clock = 0
+			c.load("d", "1", "b", "2", "a", "3", "c", "4")
+			if first == nil {
+				first = c.sent
+			}
+			c.require(repeatable, slices.Equal(first, c.sent), fmt.Sprintf("the requests of an earlier run: %s", first), "%s", c.sent)
+		})
+	}
+}

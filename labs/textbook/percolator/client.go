@@ -1,0 +1,132 @@
+// The client: reads, the two phases of a commit, and what it does about the locks of others.
+
+package percolator
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Begin returns a transaction that reads the snapshot at startTS, without calling the cluster. A transaction that writes has a
+// start timestamp of its own, from Cluster.Timestamp. One that only reads may have any timestamp of the past.
+func Begin(cluster Cluster, startTS uint64) Transaction {
+	return &transaction{cluster: cluster, startTS: startTS, writes: map[string]*string{}}
+}
+
+// transaction implements Transaction.
+type transaction struct {
+	cluster Cluster
+	startTS uint64
+	writes  map[string]*string // nil deletes
+}
+
+var errAborted = errors.New("the transaction has lost a conflict: begin it again")
+
+// Set implements Transaction.
+func (t *transaction) Set(key, value string) { t.writes[key] = &value }
+
+// Delete implements Transaction.
+func (t *transaction) Delete(key string) { t.writes[key] = nil }
+
+// Get implements Transaction.
+func (t *transaction) Get(key string) (string, bool, error) {
+	value, written := t.writes[key]
+	if !written {
+		res, err := t.sendPastLocks(command{Op: opGet, Key: key, StartTS: t.startTS})
+		if err != nil {
+			return "", false, err
+		}
+		value = res.Value
+	}
+	if value == nil {
+		return "", false, nil
+	}
+	return *value, true, nil
+}
+
+// Commit implements Transaction (figure 6).
+func (t *transaction) Commit() (uint64, error) {
+	keys := slices.Sorted(maps.Keys(t.writes)) // all clients lock in one order, so their waits can't form a cycle
+	if len(keys) == 0 {
+		return t.startTS, nil
+	}
+	primary, secondaries := keys[0], keys[1:]
+	for i, key := range keys {
+		res, err := t.sendPastLocks(command{Op: opPrewrite, Key: key, StartTS: t.startTS, Primary: primary, Value: t.writes[key]})
+		if res.Aborted {
+			err = errAborted
+		}
+		if err != nil {
+			t.finish(keys[:i+1], 0)
+			return 0, err
+		}
+	}
+	// All keys are locked. A reader that has missed a lock began before now, so its snapshot is below this timestamp.
+	commitTS := t.cluster.Timestamp()
+	res, err := t.send(command{Op: opCommit, Key: primary, StartTS: t.startTS, CommitTS: commitTS})
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrUndetermined, err) // the locks stay, until another client asks the primary
+	}
+	if res.Aborted {
+		t.finish(secondaries, 0)
+		return 0, errAborted
+	}
+	t.finish(secondaries, commitTS)
+	return commitTS, nil
+}
+
+// finish releases the transaction's locks once its outcome is certain. Errors don't matter: others resolve what is left.
+func (t *transaction) finish(keys []string, commitTS uint64) {
+	for _, key := range keys {
+		_ = t.release(key, t.startTS, commitTS)
+	}
+}
+
+// release commits a key of any transaction, or rolls it back if commitTS is 0.
+func (t *transaction) release(key string, startTS, commitTS uint64) error {
+	c := command{Op: opCommit, Key: key, StartTS: startTS, CommitTS: commitTS}
+	if commitTS == 0 {
+		c.Op = opRollback
+	}
+	_, err := t.send(c)
+	return err
+}
+
+// sendPastLocks repeats a command until no lock of another transaction is in its way.
+func (t *transaction) sendPastLocks(c command) (result, error) {
+	for {
+		res, err := t.send(c)
+		if err != nil || res.Lock == nil {
+			return res, err
+		}
+		if t.cluster.Timestamp() < res.Lock.StartTS+LockTTL {
+			err = t.cluster.Wait()
+		} else {
+			err = t.resolve(c.Key, *res.Lock)
+		}
+		if err != nil {
+			return result{}, err
+		}
+	}
+}
+
+// resolve removes an expired lock. Its owner may be slow and not dead, so merely asking the primary would not do: the answer could
+// change. The rollback makes it final, or finds the commit. Then the key follows its primary.
+func (t *transaction) resolve(key string, l lock) error {
+	res, err := t.send(command{Op: opRollback, Key: l.Primary, StartTS: l.StartTS})
+	if err != nil || key == l.Primary {
+		return err
+	}
+	return t.release(key, l.StartTS, res.CommitTS)
+}
+
+func (t *transaction) send(c command) (res result, err error) {
+	reply, err := t.cluster.Send(c.Key, encode(c))
+	if err == nil {
+		err = json.Unmarshal(reply, &res)
+	}
+	return res, err
+}

@@ -1,0 +1,201 @@
+// The store: four commands, each on one key.
+
+package percolator
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+
+	"tinykv/kv/engine"
+)
+
+// Execute runs a request that a transaction has passed to Cluster.Send, on a snapshot of the store's engine. It returns the reply,
+// and the writes, which may be nil. The store makes them durable, atomically, before it replies and before it executes the next
+// request. The engine is empty at first, all of its column families are free to use, and it is the store's only memory.
+//
+// An error of the snapshot is returned. Then the store writes nothing, and doesn't reply.
+func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *engine.Batch, err error) {
+	r := row{snapshot: snapshot, writes: &engine.Batch{}}
+	if err := json.Unmarshal(request, &r.command); err != nil {
+		return nil, nil, err
+	}
+	if err := r.load(); err != nil {
+		return nil, nil, err
+	}
+	var res result
+	switch r.Op {
+	case opGet:
+		res, err = r.get()
+	case opPrewrite:
+		res = r.prewrite()
+	case opCommit:
+		res = r.commit()
+	case opRollback:
+		res = r.rollback()
+	default:
+		err = fmt.Errorf("there is no command %q", r.Op)
+	}
+	return encode(res), r.writes, err
+}
+
+// command is a request. StartTS names the transaction.
+type command struct {
+	Op       string
+	Key      string
+	StartTS  uint64
+	Primary  string  `json:",omitzero"` // of a prewrite
+	Value    *string `json:",omitzero"` // of a prewrite; nil deletes
+	CommitTS uint64  `json:",omitzero"` // of a commit
+}
+
+const (
+	opGet      = "get"
+	opPrewrite = "prewrite"
+	opCommit   = "commit"
+	opRollback = "rollback"
+)
+
+// result is a reply. At most one field is set.
+type result struct {
+	Lock     *lock   `json:",omitzero"` // of another transaction, which is in the way of a get or a prewrite
+	Value    *string `json:",omitzero"` // of a get
+	Aborted  bool    `json:",omitzero"` // a prewrite or a commit is refused for good
+	CommitTS uint64  `json:",omitzero"` // a rollback is refused, because the transaction has committed
+}
+
+// The layout is the paper's three columns (figure 5):
+//
+//	engine.Default  (key, start timestamp)  → the value; nothing for a delete
+//	engine.Lock     key                     → lock
+//	engine.Write    (key, commit timestamp) → record; a rollback has one at the start timestamp
+type (
+	lock struct {
+		StartTS uint64
+		Primary string // the key whose record decides the transaction
+	}
+	record struct {
+		TS       uint64 // the one in its key
+		StartTS  uint64
+		Rollback bool `json:",omitzero"`
+	}
+)
+
+// versionKey sorts the versions of a key together, the newest first. The length keeps those of a longer key from falling in between.
+func versionKey(key string, ts uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(binary.AppendUvarint(nil, uint64(len(key))), key...), ^ts)
+}
+
+// row is a command, together with what the store knows about its key.
+type row struct {
+	command
+	snapshot engine.Snapshot
+	writes   *engine.Batch
+	lock     *lock    // nil: there is none
+	records  []record // the newest first
+}
+
+// get must not pass the lock of an older transaction, which may have a commit timestamp below this snapshot already.
+func (r *row) get() (result, error) {
+	if r.lock != nil && r.lock.StartTS <= r.StartTS {
+		return result{Lock: r.lock}, nil
+	}
+	for _, w := range r.records {
+		if w.TS <= r.StartTS && !w.Rollback {
+			data, err := r.snapshot.Get(engine.Default, versionKey(r.Key, w.StartTS))
+			if errors.Is(err, engine.ErrNotFound) {
+				return result{}, nil
+			}
+			return result{Value: new(string(data))}, err
+		}
+	}
+	return result{}, nil
+}
+
+// prewrite locks the key and stores the value. The first committer wins: a commit that this transaction hasn't seen aborts it.
+func (r *row) prewrite() result {
+	if r.outcome() != nil { // the request is late, and must not revive the lock
+		return result{Aborted: true}
+	}
+	for _, w := range r.records {
+		if w.TS > r.StartTS && !w.Rollback {
+			return result{Aborted: true}
+		}
+	}
+	if r.lock != nil && !r.ownsLock() {
+		return result{Lock: r.lock}
+	}
+	r.writes.Put(engine.Lock, []byte(r.Key), encode(lock{r.StartTS, r.Primary}))
+	if r.Value != nil {
+		r.writes.Put(engine.Default, versionKey(r.Key, r.StartTS), []byte(*r.Value))
+	}
+	return result{}
+}
+
+// commit replaces the lock by a record. On the primary, this is the instant at which the transaction commits.
+func (r *row) commit() result {
+	if !r.ownsLock() {
+		w := r.outcome() // the command may be a repetition
+		return result{Aborted: w == nil || w.Rollback}
+	}
+	r.writes.Delete(engine.Lock, []byte(r.Key))
+	r.write(record{TS: r.CommitTS, StartTS: r.StartTS})
+	return result{}
+}
+
+// rollback ends the transaction on this key, unless it has ended. On the primary it competes with commit, and only one can win.
+func (r *row) rollback() result {
+	if w := r.outcome(); w != nil && !w.Rollback {
+		return result{CommitTS: w.TS}
+	}
+	if r.ownsLock() {
+		r.writes.Delete(engine.Lock, []byte(r.Key))
+		r.writes.Delete(engine.Default, versionKey(r.Key, r.StartTS))
+	}
+	// The record is needed without a lock too: the prewrite may be on its way.
+	r.write(record{TS: r.StartTS, StartTS: r.StartTS, Rollback: true})
+	return result{}
+}
+
+func (r *row) ownsLock() bool { return r.lock != nil && r.lock.StartTS == r.StartTS }
+
+// outcome returns the record with which the transaction has ended on this key, or nil.
+func (r *row) outcome() *record {
+	for _, w := range r.records {
+		if w.StartTS == r.StartTS {
+			return &w
+		}
+	}
+	return nil
+}
+
+func (r *row) write(w record) { r.writes.Put(engine.Write, versionKey(r.Key, w.TS), encode(w)) }
+
+// load reads the lock and all records of the key.
+func (r *row) load() error {
+	data, err := r.snapshot.Get(engine.Lock, []byte(r.Key))
+	if err == nil {
+		err = json.Unmarshal(data, &r.lock)
+	}
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
+		return err
+	}
+	it, err := r.snapshot.Iterator(engine.Write, engine.IterOptions{Lower: versionKey(r.Key, math.MaxUint64), Upper: versionKey(r.Key, 0)})
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok && err == nil; ok = it.Next() {
+		var w record
+		err = json.Unmarshal(it.Value(), &w)
+		r.records = append(r.records, w)
+	}
+	return errors.Join(err, it.Close())
+}
+
+// encode uses JSON, so that people can read the requests and the engine.
+func encode(v any) []byte {
+	data, _ := json.Marshal(v) // numbers and strings can't fail
+	return data
+}

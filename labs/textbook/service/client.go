@@ -1,0 +1,82 @@
+// The client: it finds the leader, and knows which requests it may repeat.
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Client is the addresses of all servers. Its methods may be called from any goroutine.
+type Client []string
+
+// ErrUndetermined says that a put got no answer. It may have been executed, or be executed later.
+var ErrUndetermined = errors.New("the put may or may not take effect")
+
+// Get returns the value of a key, which is empty if it has none. It tries until ctx ends.
+func (c Client) Get(ctx context.Context, key string) (string, error) {
+	return c.execute(ctx, http.MethodGet, key, "")
+}
+
+// Put sets the value of a key. It looks for the leader until ctx ends. After an error other than ErrUndetermined, nothing has changed.
+func (c Client) Put(ctx context.Context, key, value string) error {
+	_, err := c.execute(ctx, http.MethodPut, key, value)
+	return err
+}
+
+// Status returns a line about server number id, such as "term=2 leader=true keys=1", or "down".
+func (c Client) Status(ctx context.Context, id int) string {
+	if _, text, err := request(ctx, http.MethodGet, "http://"+c[id-1]+"/status", ""); err == nil {
+		return text
+	}
+	return "down"
+}
+
+func (c Client) execute(ctx context.Context, method, key, value string) (string, error) {
+	for i := 0; ctx.Err() == nil; i++ {
+		status, text, err := request(ctx, method, "http://"+c[i%len(c)]+"/kv?key="+url.QueryEscape(key), value)
+		network, _ := errors.AsType[*net.OpError](err)
+		notProposed := status == http.StatusMisdirectedRequest || network != nil && network.Op == "dial"
+		switch {
+		case status == http.StatusOK:
+			return text, nil
+		case status == http.StatusBadRequest:
+			return "", errors.New(strings.TrimSpace(text))
+		case method == http.MethodPut && !notProposed:
+			return "", ErrUndetermined
+		case i%len(c) == len(c)-1:
+			time.Sleep(tick)
+		}
+	}
+	return "", fmt.Errorf("no leader answers: is a majority of the servers running? %w", ctx.Err())
+}
+
+// direct uses no proxy.
+var direct = &http.Client{Transport: &http.Transport{}}
+
+// request returns the status and the body of the response, or status 0 and an error.
+func request(ctx context.Context, method, url, body string) (status int, text string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return 0, "", err
+	}
+	response, err := direct.Do(r)
+	if err != nil {
+		return 0, "", err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(response.Body)
+	if err != nil {
+		return 0, "", err
+	}
+	return response.StatusCode, string(data), nil
+}

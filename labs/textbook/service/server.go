@@ -1,0 +1,200 @@
+// The server: a host for a node, made of a ticker, HTTP and a file.
+
+package service
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log"
+	mathrand "math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/sys/atomicfile"
+	"tinykv/kv/sys/listener"
+	"tinykv/labs/textbook/raft"
+)
+
+const (
+	tick           = 30 * time.Millisecond // longer than a message and a sync take
+	requestTimeout = 2 * time.Second
+	snapshotEvery  = 20 // commands; few, so that a short session has snapshots
+)
+
+// server implements raft.Host.
+type server struct {
+	file     string
+	outboxes []chan []byte // by id-1
+
+	mu       sync.Mutex // guards the node, and what its calls of the host change
+	node     raft.Node
+	pairs    map[string]string
+	commands int                    // applied since the last snapshot
+	waiting  map[string]chan string // by command.ID
+}
+
+// command is an entry of the log.
+type command struct {
+	ID         string // finds the request that waits for it
+	Put        bool
+	Key, Value string
+}
+
+// Serve runs server number id of a group, whose addresses are those of servers 1, 2, and so on. It keeps its state in a file in dir.
+// It returns only with an error, and then the process must end.
+func Serve(id int, addrs []string, dir string) error {
+	if id < 1 || id > len(addrs) {
+		return fmt.Errorf("there is no server %d: use 1 to %d", id, len(addrs))
+	}
+	lis, err := net.Listen("tcp", addrs[id-1]) // first, so that a second server with this id never touches the file
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.MakeDir(vfs.Default, dir, 0o755); err != nil {
+		return err
+	}
+	s := &server{file: filepath.Join(dir, fmt.Sprint("node", id)), pairs: map[string]string{}, waiting: map[string]chan string{}}
+	saved, err := os.ReadFile(s.file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, addr := range addrs {
+		outbox := make(chan []byte, 64)
+		s.outboxes = append(s.outboxes, outbox)
+		go transmit(outbox, fmt.Sprintf("http://%s/raft?from=%d", addr, id))
+	}
+	random := mathrand.New(mathrand.NewPCG(mathrand.Uint64(), 0))
+	s.node = raft.New(raft.Config{ID: id, Size: len(addrs), Saved: saved, Rand: random, Host: s})
+	go func() {
+		for range time.Tick(tick) {
+			s.call(s.node.Tick)
+		}
+	}()
+	host, _, _ := net.SplitHostPort(addrs[id-1]) // Listen has checked it
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /raft", s.step)
+	mux.HandleFunc("GET /kv", s.execute)
+	mux.HandleFunc("PUT /kv", s.execute)
+	mux.HandleFunc("GET /status", s.status)
+	return listener.NewHTTPServer(mux, nil, host).Serve(lis)
+}
+
+// call runs a method of the node. If it panics, the process ends: net/http would recover, and go on with a damaged node.
+func (s *server) call(method func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	done := make(chan struct{})
+	go func() {
+		method()
+		if s.commands >= snapshotEvery {
+			snapshot, _ := json.Marshal(s.pairs) // strings can't fail
+			s.commands = 0
+			s.node.Compact(string(snapshot))
+		}
+		close(done)
+	}()
+	<-done
+}
+
+func (s *server) step(w http.ResponseWriter, r *http.Request) {
+	from, _ := strconv.Atoi(r.URL.Query().Get("from"))
+	message, err := io.ReadAll(r.Body)
+	if err != nil || from < 1 || from > len(s.outboxes) {
+		http.Error(w, "this is no message of the group", http.StatusBadRequest)
+		return
+	}
+	s.call(func() { s.node.Step(from, message) })
+}
+
+func (s *server) execute(w http.ResponseWriter, r *http.Request) {
+	value, err := io.ReadAll(r.Body)
+	c := command{ID: rand.Text(), Put: r.Method == http.MethodPut, Key: r.URL.Query().Get("key"), Value: string(value)}
+	if err != nil || !utf8.ValidString(c.Key) || !utf8.ValidString(c.Value) {
+		http.Error(w, "keys and values must be UTF-8 text", http.StatusBadRequest)
+		return
+	}
+	text, _ := json.Marshal(c) // strings can't fail
+	result, accepted := make(chan string, 1), false
+	s.call(func() {
+		s.waiting[c.ID] = result
+		accepted = s.node.Propose(string(text))
+	})
+	defer s.call(func() { delete(s.waiting, c.ID) })
+	if !accepted {
+		http.Error(w, "this server is not the leader", http.StatusMisdirectedRequest)
+		return
+	}
+	select {
+	case value := <-result:
+		_, _ = io.WriteString(w, value) // the client may have gone
+	case <-time.After(requestTimeout):
+		http.Error(w, "the command was not committed in time", http.StatusGatewayTimeout)
+	}
+}
+
+func (s *server) status(w http.ResponseWriter, _ *http.Request) {
+	var text string
+	s.call(func() {
+		term, leader := s.node.Status()
+		text = fmt.Sprintf("term=%d leader=%t keys=%d", term, leader, len(s.pairs))
+	})
+	_, _ = io.WriteString(w, text) // the client may have gone
+}
+
+// Save implements raft.Host. A node that can't keep its promises must stop.
+func (s *server) Save(state []byte) {
+	if err := atomicfile.Write(vfs.Default, s.file, state); err != nil {
+		log.Fatalf("cannot save the state of Raft: %v", err)
+	}
+}
+
+// Send implements raft.Host. It never waits: Raft repeats what is lost.
+func (s *server) Send(to int, message []byte) {
+	select {
+	case s.outboxes[to-1] <- bytes.Clone(message):
+	default:
+	}
+}
+
+func transmit(outbox <-chan []byte, url string) {
+	for message := range outbox {
+		_, _, _ = request(context.Background(), http.MethodPost, url, string(message)) // an error is a lost message
+	}
+}
+
+// Apply implements raft.Host.
+func (s *server) Apply(text string) {
+	var c command
+	if err := json.Unmarshal([]byte(text), &c); err != nil {
+		log.Fatalf("Raft has applied %q, which no server has proposed", text)
+	}
+	if s.commands++; c.Put {
+		s.pairs[c.Key] = c.Value
+	}
+	if result := s.waiting[c.ID]; result != nil {
+		result <- s.pairs[c.Key]
+		delete(s.waiting, c.ID)
+	}
+}
+
+// Restore implements raft.Host.
+func (s *server) Restore(snapshot string) {
+	s.pairs, s.commands = map[string]string{}, 0
+	if err := json.Unmarshal([]byte(snapshot), &s.pairs); err != nil {
+		log.Fatalf("Raft has restored %q, which is no snapshot of a server", snapshot)
+	}
+}
