@@ -35,15 +35,12 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds the commit of one key to the batch. A lock with a MinCommitTS above commitTS can't be committed there: another
-// client has read the key at a timestamp in between. A key without a lock of the transaction is fine if the transaction is
-// committed on it.
+// commitKey adds the commit of one key to the batch: the transaction's lock becomes a write record at commitTS ([committed],
+// completed by extendCommit), and is gone.
 //
-// The commit timestamp of an async commit isn't from the scheduler, so another transaction may have started at it. So if the lock
-// has AsyncCommit and the key has a rollback record at commitTS (Reader.At), the new record replaces it, and has
-// OverlappedRollback set.
-//
-// Errors: TxnLockNotFoundError, CommitTSExpiredError; those of the reader.
+// A commit below the lock's MinCommitTS would change what a reader has seen: CommitTSExpiredError. Without the transaction's lock,
+// nothing can be committed. That is fine if the transaction is committed on the key, because this client or another one was here
+// before; otherwise the error is TxnLockNotFoundError. Other errors are those of the reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -61,24 +58,30 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 		return &CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: lock.MinCommitTS, Key: userKey}
 	}
 	write := committed(*lock)
-	if lock.AsyncCommit {
-		other, found, err := reader.At(key, commitTS)
-		if err != nil {
-			return err
-		}
-		write.OverlappedRollback = found && other.Kind == mvcc.KindRollback
+	if err := extendCommit(reader, key, lock, commitTS, &write); err != nil {
+		return err
 	}
 	mvcc.PutWrite(batch, key, commitTS, write)
 	mvcc.DeleteLock(batch, key)
 	return nil
 }
 
-// committed returns the write record that a lock becomes. A pessimistic lock that the client forgot to release becomes a record
-// of kind KindLock, which changes nothing. Only a record of that kind has a LastChange, which is copied from the lock.
+// committed returns the write record that a lock becomes. The lock is deleted, so the record has all that readers need of it: what the
+// transaction does to the key, its start, the short value, and LastChange.
 func committed(lock mvcc.Lock) mvcc.Write {
-	write := mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue}
-	if lock.Kind == mvcc.KindLock || lock.Kind == mvcc.KindPessimistic {
-		write.Kind, write.LastChange = mvcc.KindLock, lock.LastChange
+	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
+}
+
+// extendCommit completes the record of a lock that Percolator doesn't have, before it is written at commitTS. Errors: those of the reader.
+func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS uint64, write *mvcc.Write) error {
+	if lock.Kind == mvcc.KindPessimistic { // the client forgot to release it, and it changes nothing
+		write.Kind = mvcc.KindLock
 	}
-	return write
+	if lock.AsyncCommit {
+		// Its timestamp isn't from the scheduler, so another transaction may have begun at it, and have a rollback record there.
+		other, found, err := reader.At(key, commitTS)
+		write.OverlappedRollback = found && other.Kind == mvcc.KindRollback
+		return err
+	}
+	return nil
 }

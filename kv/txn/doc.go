@@ -37,7 +37,7 @@
 // # Reading order
 //
 // get.go, prewrite.go, commit.go: a transaction that succeeds. rollback.go, status.go, resolve.go: what other clients do with its
-// locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go, timestamps.go and check_ts.go.
+// locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go, prewrite_extensions.go, timestamps.go and check_ts.go.
 //
 // # Example
 //

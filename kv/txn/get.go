@@ -40,7 +40,8 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 	return get(reader, key, read)
 }
 
-// get is Get with a reader that several reads share. Its contract is that of Get.
+// get is Get with a reader that several reads share. An invalid key gets the error of checkKey. If the key's lock blocks the read,
+// the versions can't tell the value: only valueOfLock can.
 func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bool, err error) {
 	if err := checkKey(userKey); err != nil {
 		return nil, false, err
@@ -56,27 +57,26 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether the lock on key blocks the read, because its commit could change the result. Every lock does, except
-// in these cases:
-//
-//   - The read has IgnoreLocks, or the transaction is in read.Resolved.
-//   - The lock changes no value: KindLock, KindPessimistic.
-//   - The lock's StartTS or MinCommitTS is above read.TS. An equal one still blocks the read, as in TiKV.
-//   - The read is at Latest, key is the primary, and the lock is not of an async commit. Then the transaction was not committed
-//     when the read began.
-//
-// The lock of a transaction in read.Committed blocks, too: valueOfLock returns its value.
+// blockedBy reports whether the lock on key blocks the read, because its commit could change the result. A read passes a lock that
+// changes no value (KindLock), and one whose transaction can't commit at or below read.TS: its StartTS or its MinCommitTS is above
+// that, or it is in read.Resolved. It also passes the locks that [Read.exempts] names.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
-	case read.IgnoreLocks,
-		lock.Kind == mvcc.KindLock, lock.Kind == mvcc.KindPessimistic,
+	case lock.Kind == mvcc.KindLock,
 		lock.StartTS > read.TS, lock.MinCommitTS > read.TS,
 		slices.Contains(read.Resolved, lock.StartTS):
 		return false
-	case read.TS == Latest && !lock.AsyncCommit:
-		return !bytes.Equal(key, lock.Primary)
 	}
-	return true
+	return !read.exempts(key, lock)
+}
+
+// exempts reports whether the read may pass a lock for a reason that Percolator doesn't have.
+func (read Read) exempts(key []byte, lock *mvcc.Lock) bool {
+	if read.IgnoreLocks || lock.Kind == mvcc.KindPessimistic { // a pessimistic lock has no value yet
+		return true
+	}
+	// A locked primary shows that the transaction was not committed when the read began. An async commit may be.
+	return read.TS == Latest && !lock.AsyncCommit && bytes.Equal(key, lock.Primary)
 }
 
 // valueOfLock returns the value that a lock is about to commit, if the client knows that the lock's transaction is committed.

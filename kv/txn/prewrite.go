@@ -3,7 +3,6 @@
 package txn
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -87,33 +86,40 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 	return l.locks
 }
 
-// Prewrite locks the keys of all mutations together with their new values, or none of them. After it has succeeded for all keys
-// of the transaction, nothing but a rollback can prevent the commit.
+// Prewrite locks the keys of all mutations together with their new values, or none of them (Percolator, figure 6). After it has
+// succeeded for all keys of the transaction, nothing but a rollback can prevent the commit. An error leaves no batch and no result.
+// It may be that of [PrewriteRequest.check] or of the snapshot.
 //
-// The same request may arrive twice. Keys that the transaction has locked stay as they are. If the transaction is committed
-// already, Prewrite succeeds without a batch. If it was rolled back, the error is a WriteConflictError with SelfRolledBack.
+// Each key gets a verdict. A key that the transaction has locked is fine, because the request may arrive twice. Any other key is
+// refused for the first of these reasons, since each asks something else of the client:
 //
-// If several keys fail, a CommittedError of any key decides: a key that was only checked (OpCheckNotExists) has no record of the
-// commit, and may have a conflict by now. Otherwise the first error that is not a KeyIsLockedError decides.
+//   - The request is late, and the transaction has ended on the key: CommittedError, or WriteConflictError with SelfRolledBack and
+//     StartTS as both conflict timestamps.
+//   - Another transaction has locked the key, and may still commit it: KeyIsLockedError.
+//   - The key has a write record of any kind above StartTS, so an update could be lost: WriteConflictError with Optimistic, about
+//     the newest record.
+//   - The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
 //
-// Errors, which leave no batch: WriteConflictError, AlreadyExistError, PessimisticLockNotFoundError, AssertionFailedError; those of
-// invalid requests; those of the snapshot.
+// [PrewriteRequest.review] has the last word on each verdict, also on nil. A CommittedError of any key means that the whole request
+// has succeeded before ([PrewriteRequest.repeated]), even if a key that was only checked has a conflict by now. Otherwise the first
+// error other than KeyIsLockedError is the answer. Otherwise locked keys are listed in the result ([lockList.add]).
 //
-// PrewriteRequest.check finds invalid requests, and prewriteKey decides about one key. PrewriteRequest.write builds the result
-// and the batch. PrewriteRequest.repeated is the result for a transaction that is committed already. A lockList bounds the locks
-// in the result.
+// If all keys are fine, each gets a lock (target.lock, putLocks), except for OpCheckNotExists and target.existing. The lock has the
+// kind of its operation, and the request's Primary, StartTS, TTL, TxnSize and MinCommitTS. It holds the value of a put or an
+// insert, unless that is longer than mvcc.MaxShortValue (mvcc.PutValue).
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err
 	}
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
+	batch := &engine.Batch{}
 	var result Prewritten
 	var locks lockList
 	var targets []target
 	var failure error
 	for _, m := range req.Mutations {
-		t, err := prewriteKey(reader, &req, m)
+		t, err := prewriteKey(reader, batch, &req, m)
 		var locked *KeyIsLockedError
 		var committed *CommittedError
 		switch {
@@ -132,79 +138,57 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 	if len(result.Locked) > 0 {
 		return result, nil, nil
 	}
-	return req.write(targets)
+	return req.putLocks(batch, targets)
 }
 
-// target is a key that a transaction may lock.
-type target struct {
-	Mutation
-	key        mvcc.Key
-	existing   *mvcc.Lock      // the transaction has prewritten the key before: it stays as it is
-	replaced   *mvcc.Lock      // the pessimistic lock that the new one replaces, or nil
-	above      uint64          // the key may have a record up to here that is no conflict: the commit must land above it
-	lastChange mvcc.LastChange // for OpLock
-	assertion  error           // the result of checkAssertion
-}
-
-// prewriteKey decides whether the transaction may lock the key of a mutation.
-//
-//   - A key that the transaction has locked is fine, whatever its history.
-//   - A key that another transaction has locked is a KeyIsLockedError.
-//   - The history of any other key must pass checkHistory and checkUnlocked.
-//
-// Errors: also CommittedError, if the transaction is committed on the key. That error takes precedence over all others.
-func prewriteKey(reader *mvcc.Reader, req *PrewriteRequest, m Mutation) (target, error) {
+// prewriteKey returns the target of a mutation with its new lock, or the verdict that refuses the key. It adds a long value to the batch.
+func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest, m Mutation) (target, error) {
 	t := target{Mutation: m, key: mvcc.NewKey(m.Key)}
-	lock, err := reader.Lock(t.key)
+	held, err := reader.Lock(t.key)
 	switch {
 	case err != nil:
 		return t, err
-	case lock != nil && lock.StartTS == req.StartTS && lock.Kind == mvcc.KindPessimistic:
-		if m.ForUpdateTS > 0 && lock.ForUpdateTS != m.ForUpdateTS { // another request took this lock; others may have written in between
-			return t, &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
-		}
-		t.replaced, t.above = lock, lock.ForUpdateTS
-	case lock != nil && lock.StartTS == req.StartTS:
-		t.existing = lock
-		return t, nil
-	case lock != nil:
-		return t, req.unlessCommitted(reader, t, req.lockedError(m, lock))
+	case held == nil:
+		err = checkHistory(reader, req, t)
+	case held.StartTS != req.StartTS:
+		err = req.unlessCommitted(reader, t, &KeyIsLockedError{Key: m.Key, Lock: *held})
+	}
+	if err := req.review(reader, &t, held, err); err != nil || t.existing != nil || m.Op == OpCheckNotExists {
+		return t, err
+	}
+	t.lock = mvcc.Lock{
+		Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize, MinCommitTS: req.MinCommitTS,
+	}
+	switch {
+	case m.Op == OpDelete:
+		t.lock.Kind = mvcc.KindDelete
+	case m.Op == OpLock:
+		t.lock.Kind = mvcc.KindLock
+	case len(m.Value) <= mvcc.MaxShortValue:
+		t.lock.ShortValue = append([]byte{}, m.Value...) // nil would mean a long value
 	default:
-		if err := checkHistory(reader, req, t); err != nil {
-			return t, err
-		}
-		if t.above, err = checkUnlocked(reader, req, t); err != nil {
-			return t, err
-		}
+		mvcc.PutValue(batch, t.key, req.StartTS, m.Value)
 	}
-	if req.asserts(t) {
-		t.assertion = checkAssertion(reader, req.StartTS, t)
-	}
-	if m.Op == OpLock {
-		t.lastChange, err = reader.LastChange(t.key, Latest)
-	}
-	return t, err
+	return t, nil
 }
 
-// checkHistory returns nil if the transaction may write an unlocked key. Otherwise it returns the first error that applies:
-//
-//   - The transaction itself has ended on the key: the error of unlessCommitted.
-//   - The key has a write record of any kind above req.StartTS: the error of conflictError for the newest one. If that is nil, as
-//     it may be for a pessimistic transaction, the next case applies.
-//   - The key has a value, and the mutation forbids that (mustNotExist): AlreadyExistError.
-//
-// Errors: also those of the reader.
+// checkHistory returns the verdict on a key that has no lock, from its write records.
 func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	newest, found, err := reader.Newest(t.key, Latest)
 	if err != nil {
 		return err
 	}
-	if found && newest.CommitTS >= req.StartTS {
-		if err := req.unlessCommitted(reader, t, req.conflictError(t.Mutation, newest)); err != nil {
+	if found && newest.CommitTS >= req.StartTS { // without such a record, the transaction can't have ended either
+		var conflict error
+		if newest.CommitTS > req.StartTS {
+			conflict = &WriteConflictError{StartTS: req.StartTS, Key: t.Key, Primary: req.Primary, Reason: Optimistic,
+				ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+		}
+		if err := req.unlessCommitted(reader, t, conflict); err != nil {
 			return err
 		}
 	}
-	if !req.mustNotExist(t.Mutation) {
+	if t.Op != OpInsert && t.Op != OpCheckNotExists {
 		return nil
 	}
 	change, found, err := reader.Change(t.key, Latest)
@@ -214,29 +198,8 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	return err
 }
 
-// checkAssertion returns an AssertionFailedError if the client is wrong about the key.
-func checkAssertion(reader *mvcc.Reader, startTS uint64, t target) error {
-	change, found, err := reader.Change(t.key, Latest)
-	exists := found && change.Kind == mvcc.KindPut
-	if err != nil || exists == (t.Assertion == AssertExists) {
-		return err
-	}
-	return &AssertionFailedError{StartTS: startTS, Key: t.Key, Assertion: t.Assertion,
-		ExistingStartTS: change.StartTS, ExistingCommitTS: change.CommitTS}
-}
-
-// mustNotExist reports whether the key must not have a value. A pessimistic transaction has checked the keys that it has locked.
-func (req *PrewriteRequest) mustNotExist(m Mutation) bool {
-	return (m.Op == OpInsert || m.Op == OpCheckNotExists) && (req.ForUpdateTS == 0 || m.Check == CheckConflict)
-}
-
-// unlessCommitted returns an error that depends on how the transaction has ended on the key:
-//
-//   - It has not ended: err, which may be nil.
-//   - It is committed: CommittedError.
-//   - It was rolled back: WriteConflictError with SelfRolledBack. ConflictStartTS and ConflictCommitTS are both req.StartTS.
-//
-// Errors: also those of the reader.
+// unlessCommitted returns the verdict on a late request if the transaction has ended on the key, and otherwise err, which may be
+// nil.
 func (req *PrewriteRequest) unlessCommitted(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {
@@ -249,62 +212,6 @@ func (req *PrewriteRequest) unlessCommitted(reader *mvcc.Reader, t target, err e
 			ConflictStartTS: req.StartTS, ConflictCommitTS: req.StartTS}
 	}
 	return err
-}
-
-// write returns the batch that locks the targets, or that commits them at once if the transaction allows it.
-// It fails if a target's assertion has failed. Assertions are reported last, because a conflict on another key may be the cause.
-func (req *PrewriteRequest) write(targets []target) (Prewritten, *engine.Batch, error) {
-	batch := &engine.Batch{}
-	result := req.commitTimestamps(targets)
-	for _, t := range targets {
-		if t.assertion != nil {
-			return Prewritten{}, nil, t.assertion
-		}
-		if t.existing != nil || t.Op == OpCheckNotExists {
-			continue
-		}
-		result.aboveUnseen = result.aboveUnseen || t.above > req.ForUpdateTS && t.above >= req.MinCommitTS
-		lock := req.lock(t, result)
-		if lock.Kind == mvcc.KindPut && lock.ShortValue == nil {
-			mvcc.PutValue(batch, t.key, req.StartTS, t.Value)
-		}
-		if result.OnePCCommitTS == 0 {
-			mvcc.PutLock(batch, t.key, lock)
-			continue
-		}
-		mvcc.PutWrite(batch, t.key, result.OnePCCommitTS, committed(lock))
-		if t.replaced != nil {
-			mvcc.DeleteLock(batch, t.key)
-		}
-	}
-	return result, batch, nil
-}
-
-// lock returns the lock for a target.
-func (req *PrewriteRequest) lock(t target, result Prewritten) mvcc.Lock {
-	lock := mvcc.Lock{
-		Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize,
-		ForUpdateTS: req.ForUpdateTS, MinCommitTS: req.MinCommitTS, LastChange: t.lastChange,
-	}
-	switch {
-	case t.Op == OpDelete:
-		lock.Kind = mvcc.KindDelete
-	case t.Op == OpLock:
-		lock.Kind = mvcc.KindLock
-	case len(t.Value) <= mvcc.MaxShortValue:
-		lock.ShortValue = append([]byte{}, t.Value...)
-	}
-	if t.replaced != nil { // other requests may have raised TTL and MinCommitTS
-		lock.TTL = max(lock.TTL, t.replaced.TTL)
-		lock.MinCommitTS = max(lock.MinCommitTS, t.replaced.MinCommitTS)
-	}
-	if result.MinCommitTS > 0 {
-		lock.AsyncCommit, lock.MinCommitTS = true, result.MinCommitTS
-		if bytes.Equal(t.Key, req.Primary) {
-			lock.Secondaries = req.Secondaries
-		}
-	}
-	return lock
 }
 
 // check returns an error for a request that no transaction can send.

@@ -71,15 +71,11 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns the batch that commits or rolls back the locks on keys. ended maps the start timestamp of a transaction to its
-// commit timestamp, or to 0 if it was rolled back. Keys without a lock of these transactions are skipped, so the request may
-// arrive again.
+// Resolve returns the batch that does to the locks on keys what their primaries have decided. ended maps the start timestamp of a
+// transaction to its commit timestamp (commitResolved), or to 0 if it was rolled back. Several clients may do this at once, so keys
+// without a lock of these transactions are skipped.
 //
-// A pessimistic lock of a committed transaction is only removed (mvcc.DeleteLock), as in TiKV. The key was no part of the commit,
-// so another transaction may have a version at that very timestamp.
-//
-// Errors, which leave no batch: ErrBadTimestamp, if a lock would be committed at or below its start or above MaxTimestamp; those
-// of commitKey and rollbackKey.
+// Errors, which leave no batch: those of commitResolved and rollbackKey, and of the snapshot.
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -97,18 +93,27 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 		case !known:
 		case commitTS == 0:
 			err = rollbackKey(reader, batch, key, lock.StartTS)
-		case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
-			err = fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
-		case lock.Kind == mvcc.KindPessimistic:
-			mvcc.DeleteLock(batch, mvcc.NewKey(key))
 		default:
-			err = commitKey(reader, batch, key, lock.StartTS, commitTS)
+			err = commitResolved(reader, batch, key, lock, commitTS)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	return batch, nil
+}
+
+// commitResolved adds the commit of a key's lock to the batch, for a client other than its own. Errors: ErrBadTimestamp; those of commitKey.
+func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *mvcc.Lock, commitTS uint64) error {
+	switch {
+	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
+		return fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
+	case lock.Kind == mvcc.KindPessimistic:
+		// The key was no part of the commit, so another transaction may have a version at that very timestamp.
+		mvcc.DeleteLock(batch, mvcc.NewKey(key))
+		return nil
+	}
+	return commitKey(reader, batch, key, lock.StartTS, commitTS)
 }
 
 // ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it back, as Rollback does: also on keys

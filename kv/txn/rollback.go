@@ -49,13 +49,11 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds the rollback of one key to the batch.
+// rollbackKey adds the rollback of one key to the batch. Afterwards the key has neither a lock nor a long value of the transaction,
+// and never will: a record (recordRollback) stops a prewrite that is still on its way. The lock of another transaction stays.
 //
-//   - The transaction's lock and its value are removed (removeLock). The lock of another transaction stays.
-//   - The key gets a rollback record at startTS, even if it has no lock: the prewrite may still be on its way.
-//   - A key on which the transaction was rolled back stays as it is.
-//
-// Error: CommittedError, if the transaction is committed on the key; those of the reader.
+// A transaction ends only once. If it was rolled back on the key, nothing changes. If it is committed there, the error is
+// CommittedError. Other errors are those of the reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -86,11 +84,10 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 	}
 }
 
-// recordRollback adds the rollback record of a transaction to the batch, with its LastChange. If another transaction has
-// committed the key at startTS, that record stays, and gets OverlappedRollback instead.
+// recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that another transaction has a lock on
+// the key. That transaction may still commit below startTS, so the record's LastChange stays unknown. Errors: those of the reader.
 //
-// lockedByOther says that another transaction has a lock on the key. That transaction may still commit below startTS, so
-// LastChange must stay unknown. Errors: those of the reader.
+// A fast commit may have a version at startTS. Then that record stays, and gets OverlappedRollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
 	if err != nil || found && other.Kind == mvcc.KindRollback {

@@ -20,9 +20,11 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// Scan returns the pairs of a range that a read sees, in the direction of the scan, at most Limit of them. A locked key doesn't
-// end the scan: it has a pair with a KeyIsLockedError, which counts towards Limit. With KeyOnly every value is nil. Errors, which
-// leave no result: ErrResultTooLarge; those of the snapshot.
+// Scan returns the pairs of a range that a read sees, in the direction of the scan, at most Limit of them. Each key is treated as
+// Get treats it (blockedBy, valueOfLock). But a locked key doesn't end the scan, so that the client learns of many locks at once:
+// it has a pair with a KeyIsLockedError, which counts towards Limit. With KeyOnly every value is nil.
+//
+// Errors, which leave no result: those of [result.add], of the snapshot, and of a stored key that does not decode.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
 	if options.Reverse {
@@ -67,9 +69,8 @@ func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, e
 	return found.pairs, nil
 }
 
-// pairOf returns what Get would return for the key of an entry, as a pair with the user's key. A KeyIsLockedError is in pair.Err.
-// visible says whether the scan returns the pair: it does if the pair has a value or an error. Any other error of valueOfLock may
-// be in pair.Err or in err. Error: engine.ErrCorrupt if the key does not decode.
+// pairOf returns what Get would return for the key of an entry, as a pair with the user's key. visible says whether the scan
+// returns the pair: it does if the pair has a value or an error.
 func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visible bool, err error) {
 	key, err := entry.Key.User()
 	if err != nil {

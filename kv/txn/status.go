@@ -64,51 +64,36 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	if err != nil {
 		return Status{}, nil, err
 	}
-	batch := &engine.Batch{}
-	var status Status
-	if lock != nil && lock.StartTS == req.StartTS && !req.outdates(lock) {
-		status, err = statusOfLock(reader, batch, req, lock)
-	} else {
-		status, err = statusWithoutLock(reader, batch, req)
+	if lock != nil && (lock.StartTS != req.StartTS || req.outdates(lock)) {
+		lock = nil
 	}
+	batch := &engine.Batch{}
+	status, err := extendedStatus(reader, batch, req, lock)
 	if err != nil {
 		return Status{}, nil, err
 	}
 	return status, batch, nil
 }
 
-// outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic transaction may change its primary
-// until it prewrites. So if a prewritten lock and a pessimistic one name different primaries, the prewritten one is right.
-func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
-	return req.VerifyIsPrimary && !req.ResolvingPessimisticLock &&
-		lock.Kind == mvcc.KindPessimistic && !bytes.Equal(lock.Primary, req.Primary)
-}
-
-// statusOfLock is CheckStatus for a transaction that has a lock on req.Primary. It adds its changes to the batch. If the lock
-// stays, the status contains it. The first case that applies decides:
+// primaryStatus returns the status of a transaction from its primary, and adds to the batch what makes that answer final. lock is
+// the transaction's lock on req.Primary, or nil. The status has the lock if it stays. Errors: those of the reader.
 //
-//   - VerifyIsPrimary is set, and the lock names another primary: PrimaryMismatchError.
-//   - The lock is of an async commit, and ForceSyncCommit is not set: NoAction.
-//   - The lock has expired: TTLExpireRollback. If it is pessimistic and ResolvingPessimisticLock is set, the lock is removed
-//     without a rollback record: TTLExpirePessimisticRollback.
-//   - The caller reads at Latest: MinCommitTSPushed, without a change.
-//   - The caller writes (CallerStartTS is 0), or the lock's MinCommitTS is 0: NoAction.
-//   - Otherwise MinCommitTSPushed: MinCommitTS rises above CallerStartTS, unless it is there already.
-func statusOfLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
+// The client of a lock that has [expired] at req.CurrentTS counts as dead, and the transaction is rolled back: TTLExpireRollback.
+//
+// A live transaction stays, and a reader shouldn't wait for it. So the lock's MinCommitTS rises above req.CallerStartTS, unless it
+// is there already, and the action is MinCommitTSPushed. The transaction must be able to get that timestamp soon, so it is at most
+// req.CurrentTS, or just above the caller's. A writer (CallerStartTS is 0) gains nothing by this, and a lock without a MinCommitTS
+// is of a client that can't handle it. Both get NoAction.
+//
+// Without a lock, the transaction may have ended on the key, and the status says how, with NoAction. Otherwise its prewrite may
+// still arrive. With RollbackIfNotExist that prewrite must fail: LockNotExistRollback. Without it, the error is TxnNotFoundError.
+func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	key := mvcc.NewKey(req.Primary)
 	switch {
-	case req.VerifyIsPrimary && !bytes.Equal(lock.Primary, req.Primary):
-		return Status{}, &PrimaryMismatchError{Key: req.Primary, Lock: *lock}
-	case lock.AsyncCommit && !req.ForceSyncCommit:
-		return Status{Lock: lock}, nil
-	case expired(lock, req.CurrentTS) && req.ResolvingPessimisticLock && lock.Kind == mvcc.KindPessimistic:
-		mvcc.DeleteLock(batch, key)
-		return Status{Action: TTLExpirePessimisticRollback}, nil
+	case lock == nil:
+		return statusWithoutLock(reader, batch, req)
 	case expired(lock, req.CurrentTS):
 		return Status{Action: TTLExpireRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
-	}
-	if req.CallerStartTS > MaxTimestamp { // this read passes the lock of a primary that is not committed yet
-		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
 	}
 	if lock.MinCommitTS > 0 && lock.MinCommitTS <= req.CallerStartTS {
 		lock.MinCommitTS = max(req.CallerStartTS+1, req.CurrentTS)
@@ -120,13 +105,7 @@ func statusOfLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, l
 	return Status{Lock: lock}, nil
 }
 
-// statusWithoutLock is CheckStatus for a transaction that has no lock on req.Primary. It adds its changes to the batch. If the
-// transaction has ended there, the status says how, with NoAction. Otherwise its prewrite may still arrive, and the request
-// decides:
-//
-//   - Without RollbackIfNotExist: TxnNotFoundError.
-//   - With it, and without ResolvingPessimisticLock: LockNotExistRollback, and the late prewrite will fail.
-//   - With it and ResolvingPessimisticLock: LockNotExistDoNothing, since a pessimistic lock holds no value.
+// statusWithoutLock is primaryStatus for a transaction that has no lock on req.Primary.
 func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
 	outcome, commitTS, err := reader.Outcome(mvcc.NewKey(req.Primary), req.StartTS)
 	switch {
@@ -134,10 +113,39 @@ func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusReque
 		return Status{CommitTS: commitTS}, err
 	case !req.RollbackIfNotExist:
 		return Status{}, &TxnNotFoundError{StartTS: req.StartTS, Primary: req.Primary}
-	case req.ResolvingPessimisticLock:
-		return Status{Action: LockNotExistDoNothing}, nil
 	}
 	return Status{Action: LockNotExistRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
+}
+
+// extendedStatus decides the cases that Percolator doesn't have, and leaves the others to primaryStatus.
+func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
+	switch {
+	case lock == nil && req.RollbackIfNotExist && req.ResolvingPessimisticLock: // the caller's lock has no value that a record must stop
+		req.RollbackIfNotExist = false
+		status, err := primaryStatus(reader, batch, req, nil)
+		if errors.As(err, new(*TxnNotFoundError)) {
+			return Status{Action: LockNotExistDoNothing}, nil
+		}
+		return status, err
+	case lock == nil:
+	case req.VerifyIsPrimary && !bytes.Equal(lock.Primary, req.Primary):
+		return Status{}, &PrimaryMismatchError{Key: req.Primary, Lock: *lock}
+	case lock.AsyncCommit && !req.ForceSyncCommit: // its secondaries decide
+		return Status{Lock: lock}, nil
+	case expired(lock, req.CurrentTS) && req.ResolvingPessimisticLock && lock.Kind == mvcc.KindPessimistic:
+		mvcc.DeleteLock(batch, mvcc.NewKey(req.Primary))
+		return Status{Action: TTLExpirePessimisticRollback}, nil
+	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS): // this read passes a primary that is not committed yet
+		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
+	}
+	return primaryStatus(reader, batch, req, lock)
+}
+
+// outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic transaction may change its primary
+// until it prewrites. So if a prewritten lock and a pessimistic one name different primaries, the prewritten one is right.
+func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
+	return req.VerifyIsPrimary && !req.ResolvingPessimisticLock &&
+		lock.Kind == mvcc.KindPessimistic && !bytes.Equal(lock.Primary, req.Primary)
 }
 
 // Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds, and returns the resulting time to live.

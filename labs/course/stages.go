@@ -1064,9 +1064,6 @@ var stages = []Stage{
 			{"kv/txn/get.go", "get"},
 			{"kv/txn/get.go", "Read.blockedBy"},
 			{"kv/txn/prewrite.go", "Prewrite"},
-			{"kv/txn/prewrite.go", "checkHistory"},
-			{"kv/txn/prewrite.go", "PrewriteRequest.unlessCommitted"},
-			{"kv/txn/commit.go", "Commit"},
 			{"kv/txn/commit.go", "commitKey"},
 			{"kv/txn/commit.go", "committed"},
 		},
@@ -1115,11 +1112,8 @@ var stages = []Stage{
 		Handout: "labs/handouts/4c.md", TestDir: "labs/tests/4c",
 		Functions: []Function{
 			{"kv/txn/scan.go", "Scan"},
-			{"kv/txn/scan.go", "Read.pairOf"},
 			{"kv/txn/rollback.go", "rollbackKey"},
-			{"kv/txn/rollback.go", "recordRollback"},
-			{"kv/txn/status.go", "statusOfLock"},
-			{"kv/txn/status.go", "statusWithoutLock"},
+			{"kv/txn/status.go", "primaryStatus"},
 			{"kv/txn/resolve.go", "Resolve"},
 		},
 		Tests: []Test{

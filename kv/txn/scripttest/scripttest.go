@@ -256,10 +256,7 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 		if c.has("check") {
 			m.Check = txn.CheckConflict
 		}
-		if value == "long" {
-			value = strings.Repeat("long", 100)
-		}
-		m.Key, m.Value = []byte(key), []byte(value)
+		m.Key, m.Value = []byte(key), []byte(Value(value))
 		req.Mutations = append(req.Mutations, m)
 	}
 	req.Primary = req.Mutations[0].Key
@@ -272,6 +269,17 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 		}
 	}
 	return req
+}
+
+// Value returns the value that a word of a script stands for: long has 400 bytes, 255-bytes has 255, and other words are themselves.
+func Value(word string) string {
+	if n, err := strconv.Atoi(strings.TrimSuffix(word, "-bytes")); err == nil && strings.HasSuffix(word, "-bytes") {
+		return strings.Repeat("v", n)
+	}
+	if word == "long" {
+		return strings.Repeat(word, 100)
+	}
+	return word
 }
 
 func lockRequest(c command) txn.LockRequest {

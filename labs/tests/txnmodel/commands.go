@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 )
 
@@ -189,11 +190,10 @@ func (s *store) prewrite() {
 			m.Check, l.text = txn.CheckLock, l.text+"?"
 		}
 		if m.Op == txn.OpPut || m.Op == txn.OpInsert {
-			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long")
-			if l.text += "=" + value; value == "long" {
-				value = strings.Repeat(value, 100)
+			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long", fmt.Sprint(req.StartTS/10), "255-bytes", "256-bytes")
+			if l.text += "=" + value; value != "" { // gRPC decodes an empty value as nil
+				m.Value = explain.Input(scripttest.Value(value))
 			}
-			m.Value = explain.Input(value)
 		}
 		req.Mutations = append(req.Mutations, m)
 	}

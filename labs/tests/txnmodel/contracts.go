@@ -148,22 +148,49 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 		return
 	}
 
-	// Given code makes the locks and the timestamps. It must have been called for all keys.
+	// Given code chooses the timestamps of fast commits.
+	want = txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}
 	after := maps.Clone(got.before)
-	var changed []string
 	for _, m := range req.Mutations {
-		key := string(m.Key)
-		if k := got.before[key]; m.Op != txn.OpCheckNotExists && (!k.lockedBy(req.StartTS) || k.Lock.Kind == mvcc.KindPessimistic) {
-			after[key], changed = got.after[key], append(changed, key)
+		after[string(m.Key)] = got.prewrite(req, m, want)
+	}
+	s.expect(got, nil, want, after)
+}
+
+// prewrite returns the state of a key after a prewrite that has succeeded with this result.
+func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Prewritten) keyState {
+	k := o.before[string(m.Key)]
+	if m.Op == txn.OpCheckNotExists || k.Lock != nil && k.Lock.Kind != mvcc.KindPessimistic {
+		return k
+	}
+	l := mvcc.Lock{Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize,
+		ForUpdateTS: req.ForUpdateTS, MinCommitTS: req.MinCommitTS}
+	switch {
+	case m.Op == txn.OpDelete:
+		l.Kind = mvcc.KindDelete
+	case m.Op == txn.OpLock:
+		l.Kind = mvcc.KindLock
+		l.LastChange, _ = o.reader.LastChange(mvcc.NewKey(m.Key), txn.Latest)
+	case len(m.Value) <= mvcc.MaxShortValue:
+		l.ShortValue = append([]byte{}, m.Value...)
+	default:
+		k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == req.StartTS })
+		k.Values = append(k.Values, longValue{req.StartTS, m.Value})
+		slices.SortFunc(k.Values, func(a, b longValue) int { return cmp.Compare(b.StartTS, a.StartTS) })
+	}
+	if k.Lock != nil {
+		l.TTL, l.MinCommitTS = max(l.TTL, k.Lock.TTL), max(l.MinCommitTS, k.Lock.MinCommitTS)
+	}
+	if result.MinCommitTS > 0 {
+		if l.AsyncCommit, l.MinCommitTS = true, result.MinCommitTS; bytes.Equal(m.Key, req.Primary) {
+			l.Secondaries = req.Secondaries
 		}
 	}
-	s.expect(got, nil, txn.Prewritten{MinCommitTS: result.MinCommitTS, OnePCCommitTS: result.OnePCCommitTS}, after)
-	for _, key := range changed {
-		k := got.after[key]
-		if got.err == nil && k.at(result.OnePCCommitTS).StartTS != req.StartTS && (!k.lockedBy(req.StartTS) || k.Lock.Kind == mvcc.KindPessimistic) {
-			s.Check(false, "the key "+key+" is locked, or committed in one phase", "%s", k.lines(key))
-		}
+	if k.Lock = &l; result.OnePCCommitTS > 0 {
+		k.Lock = nil
+		return k.with(result.OnePCCommitTS, mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange})
 	}
+	return k
 }
 
 func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
