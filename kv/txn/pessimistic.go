@@ -74,7 +74,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	batch := &engine.Batch{}
 	results := make([]LockedKey, 0, len(req.Keys))
 	for _, k := range req.Keys {
-		result, err := lockKey(reader, batch, &req, k)
+		result, err := lockWithOptions(reader, batch, req, k)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -83,47 +83,54 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey adds the lock of one key to the batch, unless the transaction has it already with at least this ForUpdateTS.
-func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, k LockKey) (LockedKey, error) {
-	if err := checkKey(k.Key); err != nil {
-		return LockedKey{}, err
-	}
-	key, conflictTS := mvcc.NewKey(k.Key), uint64(0)
-	var conflict *WriteConflictError // the conflict that Force overrides
-	lock, err := reader.Lock(key)
+// lockKey adds the pessimistic lock of one key to the batch, and returns what the transaction sees of the key at req.ForUpdateTS:
+// Found, and Value if req.ReturnValues is set. The lock has the request's Primary, StartTS, ForUpdateTS, TTL and MinCommitTS.
+// Errors are those below, and those of the reader.
+//
+// The lock of another transaction is a KeyIsLockedError. A prewritten lock of this one has a value that must not be lost:
+// ErrBadMutation. Its own pessimistic lock stays as it is, unless the request has a greater ForUpdateTS. Then it is renewed, but
+// its TTL and MinCommitTS don't fall, because other requests may have raised them.
+//
+// A key without a lock may be locked only if the transaction sees all that has happened to it, and has not ended there. So a
+// transaction that was rolled back on the key gets PessimisticLockRolledBackError. One that is committed there gets
+// [LockRequest.conflict], and so does one that finds a write record of any kind above ForUpdateTS.
+func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
+	key := mvcc.NewKey(userKey)
+	held, err := reader.Lock(key)
 	switch {
 	case err != nil:
-		return LockedKey{}, err
-	case lock != nil && lock.StartTS != req.StartTS:
-		return LockedKey{}, &KeyIsLockedError{Key: k.Key, Lock: *lock}
-	case lock != nil && lock.Kind != mvcc.KindPessimistic:
-		return LockedKey{}, fmt.Errorf("%w: transaction %d can't lock key %s: it has prewritten it",
-			ErrBadMutation, req.StartTS, quote(k.Key))
-	case lock != nil && req.Force && lock.ForUpdateTS > req.ForUpdateTS:
-		conflictTS = lock.ForUpdateTS
-	case lock == nil:
-		if conflict, err = checkLockable(reader, req, k); err != nil {
-			return LockedKey{}, err
-		}
-		if conflict != nil {
-			conflictTS = conflict.ConflictCommitTS
-		}
+	case held == nil:
+		err = checkLockable(reader, req, key, userKey)
+	case held.StartTS != req.StartTS:
+		err = &KeyIsLockedError{Key: userKey, Lock: *held}
+	case held.Kind != mvcc.KindPessimistic:
+		err = fmt.Errorf("%w: transaction %d can't lock key %s: it has prewritten it", ErrBadMutation, req.StartTS, quote(userKey))
 	}
-	forUpdateTS := max(req.ForUpdateTS, conflictTS)
-	result, err := read(reader, key, forUpdateTS, req.ReturnValues || conflictTS > 0)
-	result.ConflictTS = conflictTS
+	if err != nil {
+		return LockedKey{}, err
+	}
+	if held == nil || held.ForUpdateTS < req.ForUpdateTS {
+		mvcc.PutLock(batch, key, req.lock(held))
+	}
+	return read(reader, key, req.ForUpdateTS, req.ReturnValues)
+}
+
+// checkLockable returns an error if the transaction can't lock a key that has no lock.
+func checkLockable(reader *mvcc.Reader, req *LockRequest, key mvcc.Key, userKey []byte) error {
+	newest, found, err := reader.Newest(key, Latest)
+	if err != nil || !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
+		return err
+	}
+	outcome, _, err := reader.Outcome(key, req.StartTS)
 	switch {
 	case err != nil:
-		return LockedKey{}, err
-	case conflict != nil && (result.Found && k.NotExists || !result.Found && req.OnlyIfExists):
-		return LockedKey{}, conflict
-	case result.Found && k.NotExists:
-		return LockedKey{}, &AlreadyExistError{Key: k.Key}
-	case !result.Found && req.OnlyIfExists, lock != nil && lock.ForUpdateTS >= req.ForUpdateTS:
-		return result, nil
+		return err
+	case outcome == mvcc.RolledBack:
+		return &PessimisticLockRolledBackError{StartTS: req.StartTS, Key: userKey}
+	case outcome == mvcc.Committed, newest.CommitTS > req.ForUpdateTS:
+		return req.conflict(userKey, newest)
 	}
-	mvcc.PutLock(batch, key, req.lock(lock, forUpdateTS))
-	return result, nil
+	return nil
 }
 
 // read returns what a transaction sees of a key that it locks.
@@ -141,10 +148,10 @@ func read(reader *mvcc.Reader, key mvcc.Key, forUpdateTS uint64, withValue bool)
 
 // lock returns the lock that the request puts on a key. It never lowers the TTL or MinCommitTS of a previous lock, because other
 // requests may have raised them.
-func (req *LockRequest) lock(previous *mvcc.Lock, forUpdateTS uint64) mvcc.Lock {
+func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	lock := mvcc.Lock{
 		Kind: mvcc.KindPessimistic, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL,
-		ForUpdateTS: forUpdateTS, MinCommitTS: req.MinCommitTS,
+		ForUpdateTS: req.ForUpdateTS, MinCommitTS: req.MinCommitTS,
 	}
 	if previous != nil {
 		lock.TTL, lock.MinCommitTS = max(lock.TTL, previous.TTL), max(lock.MinCommitTS, previous.MinCommitTS)
@@ -152,34 +159,9 @@ func (req *LockRequest) lock(previous *mvcc.Lock, forUpdateTS uint64) mvcc.Lock 
 	return lock
 }
 
-// checkLockable returns an error if the transaction can't lock an unlocked key: the key has a version above ForUpdateTS, or the
-// transaction has ended there. With Force, the conflict with such a version is returned as overridden instead.
-func checkLockable(reader *mvcc.Reader, req *LockRequest, k LockKey) (overridden *WriteConflictError, err error) {
-	newest, found, err := reader.Newest(mvcc.NewKey(k.Key), Latest)
-	if err != nil || !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
-		return nil, err
-	}
-	outcome, _, err := reader.Outcome(mvcc.NewKey(k.Key), req.StartTS)
-	switch {
-	case err != nil:
-		return nil, err
-	case outcome == mvcc.RolledBack:
-		return nil, &PessimisticLockRolledBackError{StartTS: req.StartTS, Key: k.Key}
-	case newest.CommitTS <= req.ForUpdateTS && outcome != mvcc.Committed:
-		return nil, nil
-	}
-	conflict := &WriteConflictError{StartTS: req.StartTS, Key: k.Key, Primary: req.Primary, Reason: PessimisticRetry,
-		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
-	// A committed transaction must not get its lock back: resolving that lock would overwrite its version.
-	if req.Force && outcome != mvcc.Committed {
-		return conflict, nil
-	}
-	return nil, conflict
-}
-
-// UnlockKeys returns the batch that releases the pessimistic locks that a transaction took at or below forUpdateTS. The
-// transaction may go on, and may lock the keys again. The request may arrive again. Errors: ErrEmptyKey, ErrKeyTooLarge,
-// ErrBadTimestamp; those of the snapshot.
+// UnlockKeys returns the batch that releases the pessimistic locks that a transaction took on keys with a ForUpdateTS of at most
+// forUpdateTS. The transaction may go on and lock the keys again, so it leaves no record. The request may arrive late, so all other
+// locks stay. Errors, which leave no batch: those of checkKeys and of the snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -198,4 +180,56 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 		}
 	}
 	return batch, nil
+}
+
+// conflict returns the error that tells the client to lock a key again, with a new ForUpdateTS. newest is the key's newest write record.
+func (req *LockRequest) conflict(key []byte, newest mvcc.Version) error {
+	return &WriteConflictError{StartTS: req.StartTS, Key: key, Primary: req.Primary, Reason: PessimisticRetry,
+		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+}
+
+// lockWithOptions is lockKey with validation, Force, OnlyIfExists and NotExists.
+func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, k LockKey) (LockedKey, error) {
+	if err := checkKey(k.Key); err != nil {
+		return LockedKey{}, err
+	}
+	forcedTS, newest, err := req.forcedTS(reader, mvcc.NewKey(k.Key))
+	if err != nil {
+		return LockedKey{}, err
+	}
+	var conflictTS uint64
+	if forcedTS > req.ForUpdateTS {
+		conflictTS, req.ForUpdateTS, req.ReturnValues = forcedTS, forcedTS, true
+	}
+	var lock engine.Batch
+	result, err := lockKey(reader, &lock, &req, k.Key)
+	exists, missing := result.Found && k.NotExists, !result.Found && req.OnlyIfExists
+	switch {
+	case err != nil:
+		return LockedKey{}, err
+	case (exists || missing) && conflictTS > 0 && newest != nil:
+		return LockedKey{}, req.conflict(k.Key, *newest)
+	case exists:
+		return LockedKey{}, &AlreadyExistError{Key: k.Key}
+	case !missing:
+		batch.Append(&lock)
+	}
+	result.ConflictTS = conflictTS
+	return result, nil
+}
+
+// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other requests. It is that of the key's lock, or
+// else the timestamp of its newest record, which is returned, too.
+func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, newest *mvcc.Version, err error) {
+	if !req.Force {
+		return 0, nil, nil
+	}
+	switch held, err := reader.Lock(key); {
+	case err != nil:
+		return 0, nil, err
+	case held != nil:
+		return held.ForUpdateTS, nil, nil
+	}
+	version, _, err := reader.Newest(key, Latest)
+	return version.CommitTS, &version, err
 }

@@ -25,14 +25,6 @@ func TestPessimisticLocks(t *testing.T) {
 			lock 20 8 a           -> WriteConflict(PessimisticRetry, 21)
 			rollback 30 a         -> ok
 			lock 30 8 a           -> PessimisticLockRolledBack`,
-		"an older transaction locks the newest version": `
-			prewrite 20 a=1       -> ok
-			commit 20 25 a        -> ok
-			lock 10 24 a          -> WriteConflict(PessimisticRetry, 25)
-			lock 10 30 a --values -> 1
-			prewrite 10 a?=2 --for-update=30 -> ok
-			commit 10 35 a        -> ok
-			get 40 a              -> 2`,
 		"the key must not exist": `
 			prewrite 5 a=0        -> ok
 			commit 5 6 a          -> ok
@@ -70,30 +62,6 @@ func TestPessimisticLocks(t *testing.T) {
 			commit 5 6 a          -> ok
 			lock 10 10 a          -> exists
 			lock 10 12 !a         -> AlreadyExist`,
-		"release": `
-			lock 10 10 a b        -> none none
-			unlock 10 9 a         -> ok
-			records a             -> locked:pessimistic lock@10
-			unlock 10 10 a b      -> ok
-			records a             ->
-			lock 10 12 a          -> none`,
-		"unlock leaves other locks alone": `
-			prewrite 10 a=1       -> ok
-			unlock 10 99 a        -> ok
-			unlock 11 99 a        -> ok
-			records a             -> locked:put@10`,
-		"lock after rollback": `
-			rollback 10 a         -> ok
-			lock 10 20 a          -> PessimisticLockRolledBack`,
-		"lock after prewrite": `
-			lock 10 10 a          -> none
-			prewrite 10 a?=1 --for-update=10 -> ok
-			lock 10 20 a          -> bad mutation: transaction 10 can't lock key "a": it has prewritten it`,
-		"lock after commit": `
-			lock 10 10 a          -> none
-			prewrite 10 a?=1 --for-update=10 -> ok
-			commit 10 15 a        -> ok
-			lock 10 10 a          -> WriteConflict(PessimisticRetry, 15)`,
 		"the primary has a lock from the time of another primary": `
 			lock 10s 10s old a    -> none none
 			prewrite 10s b=1 --primary=a --for-update=10s -> ok

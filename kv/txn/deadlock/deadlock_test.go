@@ -53,7 +53,7 @@ func awaitWaits(t *testing.T, d *Detector, n int) {
 	require.Eventually(t, func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.waits.Len() == n
+		return len(d.waits.Waits()) == n
 	}, stepLimit, time.Millisecond)
 }
 

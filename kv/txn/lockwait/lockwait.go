@@ -20,7 +20,7 @@ type Wait struct {
 
 // DeadlockError : the transaction waits for a transaction that waits for it. Roll it back and start it again.
 type DeadlockError struct {
-	// Cycle has the waits, each for the transaction of the next one. The last is the wait that was refused.
+	// Cycle has the waits, each for the transaction of the next one, which is its LockedBy. The last is the wait that was refused.
 	Cycle []Wait
 }
 
@@ -33,6 +33,9 @@ func (e *DeadlockError) Error() string {
 }
 
 // Queue holds the waiting requests of a store. Make it with New. It must not be used by several goroutines at once.
+//
+// All requests for a key wait for one transaction, the key's holder. That is the transaction that has its lock, or for which it is
+// reserved. A transaction may have several requests. The queue knows a key only while a request for it is there.
 type Queue struct {
 	requests     map[uint64]Wait
 	keys         map[string]*line
@@ -46,16 +49,18 @@ type line struct {
 	free    bool   // the lock is released, and the first request was woken
 }
 
-// New returns an empty queue.
+// New returns a queue that has no requests, and knows the holder of no key.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Len returns the number of requests in the queue.
-func (q *Queue) Len() int { return len(q.requests) }
-
-// Add puts a request into the queue, where it stays until Remove. From now on all requests for the key wait for w.LockedBy.
-// Error: DeadlockError; then the request is not added.
+// Add puts a request with a new ID into the queue, where it stays until Remove. w.LockedBy is another transaction, and the key's
+// holder from now on, even if Add fails. If that is a new holder, a reservation ends. Otherwise it stays, and w is of a younger
+// transaction: an older one wouldn't wait.
+//
+// If the holder waits for w's transaction, directly or through others, none of them could ever go on. Then the request is not
+// added, and the error is a DeadlockError with one such cycle. The search must visit no transaction twice: new holders can close
+// cycles that Add has never seen.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -95,15 +100,17 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked reports that a transaction has locked a key. The requests for the key wait for that transaction now.
+// Locked reports that a transaction has locked a key. It is the holder now, also if it has overtaken the queue, and a reservation
+// ends.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
 	}
 }
 
-// Released reports that the lock of a key is free. It returns the request to wake, if any waits for the key: that of the oldest
-// transaction. The other requests wait for that transaction now.
+// Released reports that the lock of a key is free, and returns the request to wake, if there is one for the key. So that no
+// transaction starves, it is that of the oldest one; the lowest ID breaks a tie. The request stays in the queue, and the key is
+// reserved for its transaction, which is the holder now.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
@@ -113,7 +120,7 @@ func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	return l.waiting[0].ID, true
 }
 
-// Reserved returns the transaction whose request was woken for a free key, and has neither locked it nor left; otherwise 0.
+// Reserved returns the transaction for which a free key is reserved, or 0. Younger transactions must not take the key meanwhile.
 func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	if l := q.keys[string(key)]; l != nil && l.free {
 		return l.holder
@@ -121,8 +128,8 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove takes a request out of the queue; an unknown one is ignored. If the request was woken and the key is still free, Remove
-// returns the next request to wake, as Released does.
+// Remove takes a request out of the queue; an unknown one is ignored. If the key is still reserved for this very request, no other
+// event would wake the rest. So Remove passes the key on, and returns what Released returns.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
@@ -146,7 +153,8 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction, by ID. LockedBy is that transaction, which may have changed since Add.
+// Waits returns the requests that wait for another transaction than their own, in the order of their IDs. LockedBy is the present
+// holder of the key.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		if w.LockedBy = q.keys[string(w.Key)].holder; w.LockedBy != w.StartTS {

@@ -1,3 +1,5 @@
+// The tests of Queue are those of the stage that builds it: see labs/tests.
+
 package lockwait
 
 import (
@@ -14,65 +16,6 @@ import (
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 )
-
-func wait(id, startTS uint64, key string, lockedBy uint64) Wait {
-	return Wait{ID: id, StartTS: startTS, Key: []byte(key), LockedBy: lockedBy}
-}
-
-// woken returns the request that a call wakes, or 0.
-func woken(id uint64, _ bool) uint64 { return id }
-
-func TestOldestTransactionGoesOnFirst(t *testing.T) {
-	q, a := New(), []byte("a")
-	require.NoError(t, q.Add(wait(1, 30, "a", 10)))
-	require.NoError(t, q.Add(wait(2, 20, "a", 10)))
-	require.NoError(t, q.Add(wait(3, 15, "b", 10)))
-	assert.Zero(t, q.Reserved(a))
-	assert.Equal(t, uint64(2), woken(q.Released(a)))
-	assert.Equal(t, uint64(20), q.Reserved(a))
-	q.Locked(a, 20)
-	assert.Zero(t, woken(q.Remove(2)), "the key is locked")
-	assert.Equal(t, []Wait{wait(1, 30, "a", 20), wait(3, 15, "b", 10)}, q.Waits())
-}
-
-func TestWokenRequestThatLeavesPassesTheKeyOn(t *testing.T) {
-	q := New()
-	for id := range uint64(3) {
-		require.NoError(t, q.Add(wait(1+id, 20+id, "a", 10)))
-	}
-	require.Equal(t, uint64(1), woken(q.Released([]byte("a"))))
-	assert.Zero(t, woken(q.Remove(2)), "it was not woken")
-	assert.Equal(t, uint64(3), woken(q.Remove(1)))
-	assert.Zero(t, woken(q.Remove(3)))
-	assert.Zero(t, q.Reserved([]byte("a")))
-}
-
-func TestDeadlock(t *testing.T) {
-	q := New()
-	require.NoError(t, q.Add(wait(1, 10, "b", 20)))
-	require.NoError(t, q.Add(wait(2, 20, "c", 30)))
-	require.NoError(t, q.Add(wait(3, 40, "c", 30)))
-	err := q.Add(wait(4, 30, "a", 10))
-	assert.Equal(t, &DeadlockError{Cycle: []Wait{wait(1, 10, "b", 20), wait(2, 20, "c", 30), wait(4, 30, "a", 10)}}, err)
-	assert.NoError(t, q.Add(wait(5, 30, "d", 50)))
-}
-
-func TestWaitersFollowTheNewHolder(t *testing.T) {
-	q := New()
-	require.NoError(t, q.Add(wait(1, 20, "a", 10)))
-	require.NoError(t, q.Add(wait(2, 30, "a", 10)))
-	require.Equal(t, uint64(1), woken(q.Released([]byte("a")))) // 20 locks a, so 30 waits for 20
-	assert.Error(t, q.Add(wait(3, 20, "b", 30)))
-	assert.NoError(t, q.Add(wait(4, 10, "b", 30)))
-}
-
-func TestRemovedRequestsDoNotCount(t *testing.T) {
-	q := New()
-	require.NoError(t, q.Add(wait(1, 10, "b", 20)))
-	q.Remove(1)
-	q.Remove(1)
-	assert.NoError(t, q.Add(wait(2, 20, "a", 10)))
-}
 
 // Transactions lock one or two random keys at a time, and some woken requests fail. All transactions end, although none gives up
 // waiting: every deadlock is found, and no released lock is forgotten. No transaction takes a key for which an older one waits.
@@ -138,7 +81,7 @@ func TestAllTransactionsEnd(t *testing.T) {
 			table.Written(batch, x.StartTS)
 			table.Leave(&x.Request)
 		}
-		assert.Zero(t, table.queue.Len())
+		assert.Empty(t, table.queued)
 	}
 }
 

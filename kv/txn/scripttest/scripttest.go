@@ -283,7 +283,7 @@ func Value(word string) string {
 }
 
 func lockRequest(c command) txn.LockRequest {
-	req := txn.LockRequest{StartTS: c.numbers[0], ForUpdateTS: c.numbers[1], TTL: 1000, MinCommitTS: c.ts("min-commit"),
+	req := txn.LockRequest{StartTS: c.numbers[0], ForUpdateTS: c.numbers[1], TTL: cmp.Or(c.ts("ttl"), 1000), MinCommitTS: c.ts("min-commit"),
 		ReturnValues: c.has("values"), OnlyIfExists: c.has("if-exists"), Force: c.has("force")}
 	for _, word := range c.words {
 		key, notExists := strings.CutPrefix(word, "!")
@@ -439,6 +439,8 @@ func ErrorText(err error) string {
 	switch {
 	case errors.Is(err, txn.ErrBadTimestamp):
 		return "ErrBadTimestamp"
+	case errors.Is(err, txn.ErrBadMutation):
+		return "ErrBadMutation"
 	case errors.Is(err, txn.ErrResultTooLarge):
 		return "ErrResultTooLarge"
 	case errors.Is(err, engine.ErrCorrupt):

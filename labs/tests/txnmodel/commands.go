@@ -3,6 +3,7 @@
 package txnmodel
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -32,6 +33,9 @@ func Run(c *explain.Case, rules Rules) {
 	}
 	if rules.Scan.ID != "" {
 		commands = append(commands, s.scan, s.scan, s.status, s.status, s.status, s.resolve)
+	}
+	if rules.Lock.ID != "" {
+		commands = append(commands, s.lock, s.lock, s.lock, s.lock, s.unlock, s.unlock, s.commit, s.status)
 	}
 	for range c.Steps(25) {
 		explain.Pick(c, commands...)()
@@ -245,18 +249,49 @@ func (s *store) invalid() {
 }
 
 func (s *store) lock() {
-	key := explain.Pick(s.c, s.names...)
-	req := txn.LockRequest{Keys: []txn.LockKey{{Key: []byte(key)}}, Primary: []byte(key), StartTS: s.start(key), TTL: 1000}
-	if s.now[key].committedAt(req.StartTS) > 0 {
-		return // the transaction could commit the key a second time, and no contract says which commit counts
+	names := s.keys()
+	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: s.start(names[0]), TTL: 1000}
+	req.ForUpdateTS = explain.Pick(s.c, req.StartTS, req.StartTS+12, req.StartTS+25, req.StartTS-6, s.latest(names[0])+1, s.after(names[0], 1))
+	l := s.line("lock %d %d", req.StartTS, req.ForUpdateTS)
+	for _, name := range names {
+		k := txn.LockKey{Key: explain.Input(name), NotExists: s.c.OneIn(10)}
+		req.Keys, l.text = append(req.Keys, k), l.text+" "+map[bool]string{true: "!"}[k.NotExists]+name
 	}
-	req.ForUpdateTS = req.StartTS + explain.Pick[uint64](s.c, 0, 12)
-	l := s.line("lock %d %d %s", req.StartTS, req.ForUpdateTS, key)
 	if s.c.OneIn(3) {
-		req.Primary, l.text = []byte("p"), l.text+" --primary=p"
+		req.Primary, l.text = explain.Input("p"), l.text+" --primary=p"
 	}
-	req.MinCommitTS = l.ts("min-commit", 0, req.StartTS+1)
-	s.run(explain.Rule{}, l.text, nil, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) }, nil)
+	req.MinCommitTS, req.TTL = l.ts("min-commit", 0, req.StartTS+1), cmp.Or(l.ts("ttl", 0, 0, 1500), req.TTL)
+	req.ReturnValues, req.Force, req.OnlyIfExists = l.flag("values", 2), l.flag("force", 5), l.flag("if-exists", 10)
+	s.run(s.rules.Lock, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) },
+		func(got outcome) {
+			var results []txn.LockedKey
+			var errs []error
+			after := maps.Clone(got.before)
+			for _, key := range req.Keys {
+				result, k, err := got.lock(req, key)
+				results, after[string(key.Key)], errs = append(results, result), k, append(errs, err)
+			}
+			s.expect(got, errs, results, after)
+		})
+}
+
+func (s *store) unlock() {
+	names := s.someKeys()
+	start, input := s.start(names[0]), inputs(names)
+	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
+	s.run(s.rules.Unlock, fmt.Sprintf("unlock %d %d %s", start, forUpdateTS, strings.Join(names, " ")), input,
+		func(snap engine.Snapshot) (any, *engine.Batch, error) {
+			batch, err := txn.UnlockKeys(snap, input, start, forUpdateTS)
+			return nil, batch, err
+		}, func(got outcome) {
+			s.expectEach(got, names, func(key string) (keyState, error) {
+				k := got.before[key]
+				if k.lockedBy(start) && k.Lock.Kind == mvcc.KindPessimistic && k.Lock.ForUpdateTS <= forUpdateTS {
+					k.Lock = nil
+				}
+				return k, nil
+			})
+		})
 }
 
 // someKeys draws keys for a command that ends a transaction. Now and then one is there twice.

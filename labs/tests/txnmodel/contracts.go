@@ -297,3 +297,43 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	}
 	return txn.Status{Action: txn.MinCommitTSPushed, Lock: k.Lock}, k, nil
 }
+
+func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKey, k keyState, err error) {
+	k = o.before[string(key.Key)]
+	held, newest, asOf := k.Lock, k.newest(func(mvcc.Version) bool { return true }), req.ForUpdateTS
+	conflict := &txn.WriteConflictError{StartTS: req.StartTS, Key: key.Key, Primary: req.Primary, Reason: txn.PessimisticRetry,
+		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+	switch {
+	case held != nil && held.StartTS != req.StartTS:
+		return result, k, &txn.KeyIsLockedError{Key: key.Key, Lock: *held}
+	case held != nil && held.Kind != mvcc.KindPessimistic:
+		return result, k, txn.ErrBadMutation
+	case held == nil && k.rolledBack(req.StartTS):
+		return result, k, &txn.PessimisticLockRolledBackError{StartTS: req.StartTS, Key: key.Key}
+	case held == nil && (k.committedAt(req.StartTS) > 0 || newest.CommitTS > asOf && !req.Force):
+		return result, k, conflict
+	case held == nil && newest.CommitTS > asOf:
+		result.ConflictTS, asOf = newest.CommitTS, newest.CommitTS
+	case held != nil && held.ForUpdateTS > asOf && req.Force:
+		result.ConflictTS, asOf = held.ForUpdateTS, held.ForUpdateTS
+	}
+	value, _ := o.read(string(key.Key), txn.Read{TS: asOf, IgnoreLocks: true})
+	if result.Found = value != nil; req.ReturnValues || result.ConflictTS > 0 {
+		result.Value = value
+	}
+	exists, missing := result.Found && key.NotExists, !result.Found && req.OnlyIfExists
+	switch {
+	case held == nil && result.ConflictTS > 0 && (exists || missing):
+		return result, k, conflict
+	case exists:
+		return result, k, &txn.AlreadyExistError{Key: key.Key}
+	case missing, held != nil && held.ForUpdateTS >= asOf:
+		return result, k, nil
+	}
+	k.Lock = &mvcc.Lock{Kind: mvcc.KindPessimistic, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, ForUpdateTS: asOf,
+		MinCommitTS: req.MinCommitTS}
+	if held != nil {
+		k.Lock.TTL, k.Lock.MinCommitTS = max(req.TTL, held.TTL), max(req.MinCommitTS, held.MinCommitTS)
+	}
+	return result, k, nil
+}

@@ -1,4 +1,4 @@
-// Package txnmodel checks generated commands of transactions against their contracts. The stages 4b and 4c use it.
+// Package txnmodel checks generated commands of transactions against their contracts. The stages 4b, 4c and 4e use it.
 //
 //	stored records ──► a command of package txn ──► result, and stored records
 //	      └──────────► its contract, on lists ────► acceptable results, and stored records

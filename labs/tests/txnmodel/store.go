@@ -24,7 +24,7 @@ import (
 
 // Rules are the rules of a handout, by the command that breaks them. A command without a rule is not checked.
 type Rules struct {
-	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve explain.Rule
+	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
 
 	Reported explain.Rule // errors of the storage, and all that commands have in common
 }
@@ -189,7 +189,7 @@ func errorText(err error) string {
 	if err == nil {
 		return "no error"
 	}
-	for _, known := range []error{spy.ErrDisk, txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp} {
+	for _, known := range []error{spy.ErrDisk, txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp, txn.ErrBadMutation} {
 		if errors.Is(err, known) {
 			return "error: " + known.Error()
 		}

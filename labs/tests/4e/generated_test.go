@@ -1,0 +1,117 @@
+// Generated commands and calls of a queue, each compared with a model of its contract.
+
+package stage4e_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tinykv/kv/txn/lockwait"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/txnmodel"
+)
+
+func TestGeneratedCommands(t *testing.T) {
+	explain.Generate(t, "4e", 400, func(c *explain.Case) {
+		txnmodel.Run(c, txnmodel.Rules{Lock: newest, Unlock: released, Reported: reported})
+	})
+}
+
+// model is a queue as a list.
+type model struct {
+	requests []lockwait.Wait   // by ID
+	holder   map[string]uint64 // by key
+	woken    map[string]uint64 // the request for which a key is reserved, or 0
+}
+
+// waits returns the requests that wait for another transaction.
+func (m *model) waits() (waits []lockwait.Wait) {
+	for _, w := range m.requests {
+		if w.LockedBy = m.holder[string(w.Key)]; w.LockedBy != w.StartTS {
+			waits = append(waits, w)
+		}
+	}
+	return waits
+}
+
+// cycles returns all ways to continue a path of waits, which begins with a new request, until it is back at that transaction.
+func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
+	next := path[len(path)-1].LockedBy
+	if next == path[0].StartTS {
+		return [][]lockwait.Wait{slices.Concat(path[1:], path[:1])}
+	}
+	for _, w := range m.waits() {
+		if w.StartTS == next && !slices.ContainsFunc(path, func(p lockwait.Wait) bool { return p.StartTS == next }) {
+			all = append(all, m.cycles(append(slices.Clone(path), w)...)...)
+		}
+	}
+	return all
+}
+
+// release reserves a key for its oldest request, and returns the result of Released.
+func (m *model) release(key string) string {
+	m.woken[key] = 0
+	for _, w := range m.requests {
+		if string(w.Key) == key && (m.woken[key] == 0 || w.StartTS < m.holder[key]) {
+			m.woken[key], m.holder[key] = w.ID, w.StartTS
+		}
+	}
+	return wakeText(m.woken[key], m.woken[key] > 0)
+}
+
+func TestGeneratedQueues(t *testing.T) {
+	explain.Generate(t, "4e", 1000, func(c *explain.Case) {
+		h, m := newHarness(c, cycles), &model{holder: map[string]uint64{}, woken: map[string]uint64{}}
+		keys, transactions := []string{"a", "b", "c", "d"}[:2+c.IntN(3)], []uint64{10, 20, 30, 40, 50}[:3+c.IntN(3)]
+		var lastID uint64
+		for range c.Steps(30) {
+			key, ts := explain.Pick(c, keys...), explain.Pick(c, transactions...)
+			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
+			case "add":
+				holder := cmp.Or(explain.Pick(c, m.holder[key], m.holder[key], 0), explain.Pick(c, transactions...))
+				if ts == holder || m.woken[key] > 0 && holder == m.holder[key] && ts < holder {
+					continue // an older transaction doesn't wait for a reserved key
+				}
+				if holder != m.holder[key] {
+					m.holder[key], m.woken[key] = holder, 0
+				}
+				lastID++
+				w := lockwait.Wait{ID: lastID, StartTS: ts, Key: []byte(key), LockedBy: holder, Tag: fmt.Append(nil, lastID)}
+				h.Rule, h.added[w.ID] = cycles, w
+				var wants []string
+				for _, cycle := range m.cycles(w) {
+					wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
+				}
+				if wants == nil {
+					wants, m.requests = []string{"ok"}, append(m.requests, w)
+				}
+				h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
+			case "released":
+				h.Rule = byAge
+				h.expect("released "+key, m.release(key))
+			case "remove":
+				id, want := explain.Pick(c, m.woken[key], uint64(c.IntN(int(lastID)+1))), wakeText(0, false)
+				m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
+				if key := string(h.added[id].Key); id > 0 && m.woken[key] == id {
+					want = m.release(key)
+				}
+				h.Rule = passedOn
+				h.expect(fmt.Sprint("remove ", id), want)
+			default:
+				m.holder[key], m.woken[key] = ts, 0
+				h.expect(fmt.Sprint("locked ", key, " ", ts), "ok")
+			}
+			steps := h.Steps()
+			h.Rule = follows
+			h.expect("waits", h.waitsText(m.waits()))
+			h.Rule = byAge
+			for _, key := range keys {
+				h.ForgetSteps(steps)
+				h.expect("reserved "+key, fmt.Sprint(h.added[m.woken[key]].StartTS))
+			}
+			h.ForgetSteps(steps)
+		}
+	})
+}

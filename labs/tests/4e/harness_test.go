@@ -1,0 +1,105 @@
+// Scripts for a queue:
+//
+//	add 1 20 a 10    request 1, of transaction 20, waits for the key a, which transaction 10 has
+//	locked a 30      transaction 30 has locked a
+//	released a       the lock of a is free
+//	remove 1         request 1 leaves
+//	reserved a       for which transaction is a reserved?
+//	waits            which requests wait? "20>10:a" says that transaction 20 waits for 10 on the key a
+
+package stage4e_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"tinykv/kv/txn/lockwait"
+	"tinykv/labs/tests/explain"
+)
+
+// harness is a queue under test.
+type harness struct {
+	explain.History
+	queue *lockwait.Queue
+	added map[uint64]lockwait.Wait
+}
+
+func newHarness(t testing.TB, rule explain.Rule) *harness {
+	return &harness{History: explain.History{T: t, Rule: rule}, queue: lockwait.New(), added: map[uint64]lockwait.Wait{}}
+}
+
+// play runs a script on an empty queue. Each line is a command, with its result after "->" if it has one.
+func play(t *testing.T, rule explain.Rule, script string) {
+	t.Helper()
+	h := newHarness(t, rule)
+	for _, line := range strings.Split(script, "\n") {
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			command, want, _ := strings.Cut(line, "->")
+			h.expect(strings.TrimSpace(command), cmp.Or(strings.TrimSpace(want), "ok"))
+		}
+	}
+}
+
+// expect runs a command, checks that its result is one of wants, and returns it.
+func (h *harness) expect(command string, wants ...string) string {
+	h.T.Helper()
+	h.Logf("%s", command)
+	got := h.do(strings.Fields(command))
+	h.Check(slices.Contains(wants, got), strings.Join(wants, " or "), "%s", got)
+	return got
+}
+
+func (h *harness) do(words []string) string {
+	number := func(i int) uint64 {
+		n, _ := strconv.ParseUint(words[i], 10, 64)
+		return n
+	}
+	switch words[0] {
+	case "add":
+		w := lockwait.Wait{ID: number(1), StartTS: number(2), Key: []byte(words[3]), LockedBy: number(4), Tag: []byte(words[1])}
+		h.added[w.ID] = w
+		err := h.queue.Add(w)
+		if deadlock, ok := errors.AsType[*lockwait.DeadlockError](err); ok {
+			return "Deadlock(" + h.waitsText(deadlock.Cycle) + ")"
+		} else if err != nil {
+			return explain.Error(err)
+		}
+	case "locked":
+		h.queue.Locked([]byte(words[1]), number(2))
+	case "released":
+		return wakeText(h.queue.Released([]byte(words[1])))
+	case "remove":
+		return wakeText(h.queue.Remove(number(1)))
+	case "reserved":
+		return fmt.Sprint(h.queue.Reserved([]byte(words[1])))
+	case "waits":
+		return h.waitsText(h.queue.Waits())
+	default:
+		h.T.Fatalf("unknown command %q", words[0])
+	}
+	return "ok"
+}
+
+func wakeText(id uint64, ok bool) string {
+	if !ok {
+		return "wakes none"
+	}
+	return fmt.Sprint("wakes ", id)
+}
+
+func (h *harness) waitsText(waits []lockwait.Wait) string {
+	var texts []string
+	for _, w := range waits {
+		text := fmt.Sprintf("%d>%d:%s", w.StartTS, w.LockedBy, w.Key)
+		if added := h.added[w.ID]; added.StartTS != w.StartTS || string(added.Tag) != string(w.Tag) {
+			text += " (without its ID and Tag)"
+		}
+		texts = append(texts, text)
+	}
+	return cmp.Or(strings.Join(texts, " "), "none")
+}

@@ -1,0 +1,157 @@
+// Whole transactions, with the locks and the queue together.
+
+package stage4e_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/sim/txntest"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/tests/explain"
+)
+
+// counters is a store whose keys are counters. It does what the server does, one request at a time.
+type counters struct {
+	explain.History
+	engine engine.Engine
+	table  *lockwait.Table
+	now    uint64
+	counts map[string]int // the committed increments
+}
+
+// increment is a transaction that locks some counters one after the other, and then adds 1 to each.
+type increment struct {
+	lockwait.Request
+	wants       []string
+	mutations   []txn.Mutation // of the keys that it has locked
+	forUpdateTS uint64
+	asleep      bool
+}
+
+func (x *increment) keys() (keys [][]byte) {
+	for _, m := range x.mutations {
+		keys = append(keys, m.Key)
+	}
+	return keys
+}
+
+// execute runs a command of a transaction, and writes its batch.
+func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.Batch, error)) error {
+	snap, err := s.engine.Snapshot()
+	s.Must("a snapshot", err)
+	defer snap.Close()
+	batch, err := command(snap)
+	if batch != nil {
+		s.Must("writing the batch", s.engine.Write(batch, engine.Buffered))
+		s.table.Written(batch, x.StartTS)
+	}
+	return err
+}
+
+// lock sends the request for the next key, and reports whether the transaction must roll back.
+func (s *counters) lock(x *increment, force bool) (deadlock bool) {
+	key := []byte(x.wants[0])
+	req := txn.LockRequest{Keys: []txn.LockKey{{Key: key}}, Primary: append(x.keys(), key)[0], StartTS: x.StartTS,
+		ForUpdateTS: x.forUpdateTS, TTL: 1000, ReturnValues: true, Force: force}
+	var locked []txn.LockedKey
+	var wait *lockwait.Wait
+	err := s.execute(x, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		var refused error
+		locked, batch, err = txn.LockKeys(snap, req)
+		if wait, refused = s.table.Enqueue(&x.Request, req.Keys, err); wait != nil || refused != nil {
+			return nil, refused
+		}
+		return batch, err
+	})
+	if x.asleep = wait != nil; x.asleep {
+		s.Logf("%d waits for %d on %s", x.StartTS, wait.LockedBy, key)
+		return false
+	}
+	s.table.Leave(&x.Request)
+	switch {
+	case errors.As(err, new(*lockwait.DeadlockError)):
+		s.Logf("%d can't lock %s: %v", x.StartTS, key, err)
+		return true
+	case errors.As(err, new(*txn.WriteConflictError)) && x.forUpdateTS < s.now:
+		s.Logf("%d needs a new timestamp for %s", x.StartTS, key)
+		x.forUpdateTS = s.now
+		return false
+	}
+	s.Logf("%d locks %s as of %d", x.StartTS, key, x.forUpdateTS)
+	s.Check(err == nil, "the lock", "%s", explain.Error(err))
+	value, _ := strconv.Atoi(string(locked[0].Value))
+	s.Check(value == s.counts[string(key)], fmt.Sprint("the value ", s.counts[string(key)]), "%d", value)
+	x.forUpdateTS, x.wants = max(x.forUpdateTS, locked[0].ConflictTS), x.wants[1:]
+	x.mutations = append(x.mutations, txn.Mutation{Op: txn.OpPut, Key: key, Value: fmt.Append(nil, value+1), Check: txn.CheckLock})
+	return false
+}
+
+func (s *counters) commit(x *increment) {
+	s.now++
+	s.Logf("%d commits at %d", x.StartTS, s.now)
+	err := s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+		_, batch, err := txn.Prewrite(snap, txn.PrewriteRequest{
+			Mutations: x.mutations, Primary: x.mutations[0].Key, StartTS: x.StartTS, ForUpdateTS: x.forUpdateTS})
+		return batch, err
+	})
+	err = errors.Join(err, s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) { return txn.Commit(snap, x.keys(), x.StartTS, s.now) }))
+	s.Check(err == nil, "a transaction that has its locks can commit", "%s", explain.Error(err))
+	for _, key := range x.keys() {
+		s.counts[string(key)]++
+	}
+}
+
+func (s *counters) rollBack(x *increment) {
+	s.Logf("%d releases its locks", x.StartTS)
+	s.table.Leave(&x.Request)
+	s.Must("UnlockKeys", s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+		return txn.UnlockKeys(snap, x.keys(), x.StartTS, x.forUpdateTS)
+	}))
+}
+
+// No wait has a timeout here, so a deadlock that isn't found, or a released lock that is forgotten, stops transactions for good.
+func TestGeneratedTransactionsEnd(t *testing.T) {
+	explain.Generate(t, "4e", 300, func(c *explain.Case) {
+		s := &counters{History: explain.History{T: c, Rule: isolated}, engine: scripttest.New(c).Engine, table: lockwait.NewTable(),
+			now: 100, counts: map[string]int{}}
+		force := c.OneIn(2)
+		var running []*increment
+		for i := range c.Steps(6) {
+			x := &increment{forUpdateTS: s.now}
+			x.Request = lockwait.Request{StartTS: 10 * uint64(i+1), Wake: func() { x.asleep = false }}
+			for range 1 + c.IntN(3) {
+				if key := explain.Pick(c, "a", "b", "c"); !slices.Contains(x.wants, key) {
+					x.wants = append(x.wants, key)
+				}
+			}
+			running = append(running, x)
+		}
+		for steps := 0; len(running) > 0; steps++ {
+			awake := slices.DeleteFunc(slices.Clone(running), func(x *increment) bool { return x.asleep })
+			s.Check(len(awake) > 0 && steps < 1000, "all transactions end", "%d of them wait forever", len(running))
+			switch x := explain.Pick(c, awake...); {
+			case len(x.wants) == 0:
+				s.commit(x)
+				running = slices.DeleteFunc(running, func(other *increment) bool { return other == x })
+			case c.OneIn(15) || s.lock(x, force): // its client gives up, or it is in a deadlock
+				s.rollBack(x)
+				running = slices.DeleteFunc(running, func(other *increment) bool { return other == x })
+			}
+		}
+	})
+}
+
+// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays commands.
+func TestTransactionsUnderFaults(t *testing.T) {
+	txntest.RunSeeds(t, txntest.Scenario{
+		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
+		MustCover: []string{"crash", "late command"},
+	})
+}
