@@ -88,7 +88,6 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // Without a lock, the transaction may have ended on the key, and the status says how, with NoAction. Otherwise its prewrite may
 // still arrive. With RollbackIfNotExist that prewrite must fail: LockNotExistRollback. Without it, the error is TxnNotFoundError.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
-	key := mvcc.NewKey(req.Primary)
 	switch {
 	case lock == nil:
 		return statusWithoutLock(reader, batch, req)
@@ -97,7 +96,7 @@ func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, 
 	}
 	if lock.MinCommitTS > 0 && lock.MinCommitTS <= req.CallerStartTS {
 		lock.MinCommitTS = max(req.CallerStartTS+1, req.CurrentTS)
-		mvcc.PutLock(batch, key, *lock)
+		mvcc.PutLock(batch, mvcc.NewKey(req.Primary), *lock)
 	}
 	if req.CallerStartTS > 0 && lock.MinCommitTS > req.CallerStartTS {
 		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
