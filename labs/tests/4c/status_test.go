@@ -80,7 +80,10 @@ func TestLatestReadPassesWithoutAChange(t *testing.T) {
 	script.Play(t, pushed, `
 		prewrite 10 a=1 --min-commit=11 -> ok
 		status 10 a --caller=latest    -> locked, min-commit 11 MinCommitTSPushed
-		commit 10 15 a                 -> ok`)
+		commit 10 15 a                 -> ok
+		# but it ends a dead transaction, as any caller does
+		prewrite 20s b=1               -> ok
+		status 20s b --caller=latest --now=22s -> rolled back TTLExpireRollback`)
 }
 
 func TestSecondaryIsNotTakenForThePrimary(t *testing.T) {
