@@ -1017,6 +1017,7 @@ var stages = []Stage{
 			{"kv/txn/mvcc/memcomparable/memcomparable.go", "Encode"},
 			{"kv/txn/mvcc/memcomparable/memcomparable.go", "Decode"},
 			{"kv/txn/mvcc/key.go", "Key.appendAt"},
+			{"kv/txn/mvcc/key.go", "splitVersion"},
 			{"kv/txn/mvcc/reader.go", "Reader.Newest"},
 			{"kv/txn/mvcc/reader.go", "Reader.Change"},
 			{"kv/txn/mvcc/reader.go", "Reader.Get"},
