@@ -107,8 +107,8 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // A node has one vote per term, so that a term has one leader (§5.2). It may repeat its vote, since answers get lost. It gives
 // no new one once it knows the term's leader. And it never supports a candidate whose log is less up to date than its own
-// (r.log.last, lastTerm), because that one may lack committed entries (§5.4.1). A vote is durable before its answer leaves
-// (sendDeferred), and restarts the wait for a leader.
+// (r.log.last, lastTerm), because that one may lack committed entries: the later last term wins, and then the longer log
+// (§5.4.1). A vote is durable before its answer leaves (sendDeferred), and restarts the wait for a leader.
 //
 // A pre-vote changes nothing. It is granted under the same rule for logs, for a term that this node hasn't entered, and only if
 // no leader is alive (heardFromLeader). A grant carries the requested term. A rejection carries this node's term, from which an

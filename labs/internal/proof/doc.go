@@ -2,7 +2,8 @@
 //
 // Checks of each stage, in a copy of the reference:
 //
-//	table       the table lists exactly the Test functions of the stage's directory; each function has a contract
+//	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract, and from
+//	            project 2 on is an entry point
 //	handout     the files and functions that it names exist; it names each stub and no helper, and has hints
 //	corpus      the edits of the mutants and variants fit the reference
 //	secret      no file of the stage's workspace contains the body of one of its functions

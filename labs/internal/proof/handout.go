@@ -149,15 +149,28 @@ func (p *prover) starterNames() (*nameTable, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.names = namesOf(stubs.Over(p.Reference))
-	before := overlay.Files{}
-	for file := range stubs {
-		if !strings.HasSuffix(file, "_test.go") {
-			before[file] = p.Reference[file]
+	tree := stubs.Over(p.Reference)
+	p.names = namesOf(tree)
+	p.names.absent = map[string]bool{}
+	dirs := map[string]bool{}
+	for _, s := range p.Table {
+		solution, err := starter.Solution(p.Reference, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range solution {
+			dirs[path.Dir(d.File)] = true
+			if name := d.Name[strings.Index(d.Name, ".")+1:]; d.Role == starter.Helper && !token.IsExported(name) {
+				p.names.absent[name] = true
+			}
 		}
 	}
-	p.names.absent = namesOf(before).all
-	maps.DeleteFunc(p.names.absent, func(name string, _ bool) bool { return p.names.all[name] })
+	// A name that the packages of the stages have for something else is no helper's.
+	tree = maps.Clone(tree)
+	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
+	for name := range namesOf(tree).all {
+		delete(p.names.absent, name)
+	}
 	return p.names, nil
 }
 
@@ -193,7 +206,7 @@ type nameTable struct {
 	packages map[string]map[string]bool // by package: its top-level names
 	members  map[string]map[string]bool // by type: its methods and fields
 	all      map[string]bool            // of declarations, methods and fields, without package and type
-	absent   map[string]bool            // like all, of what only the reference has
+	absent   map[string]bool            // like all, of the helpers
 	foreign  map[string]bool            // of imported packages outside the module: badger, context
 }
 

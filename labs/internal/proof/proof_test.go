@@ -106,6 +106,14 @@ var breakages = map[string]breakage{
 		table: func(s []course.Stage) { s[0].Tests[0].Name = "TestGone" },
 		want:  []string{"TestExtra in", "TestAdd in", "TestGone is worth", "contract of Add has only 8 words"},
 	},
+	"a helper in the table": {
+		check: "table", stage: "1a",
+		edits: []overlay.Edit{{File: code, Old: "is only Add's.", New: "returns a string that consists of n blanks and of nothing else."}},
+		table: func(s []course.Stage) {
+			s[0].Project, s[0].Functions = 2, append(s[0].Functions, course.Function{File: code, Name: "pad"})
+		},
+		want: []string{"only the stage calls pad"},
+	},
 	"tests of no stage": {
 		check: "table", stage: "1a",
 		table: func(s []course.Stage) { s[1].TestDir = "labs/tests/1a" },

@@ -55,6 +55,9 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 		if words := len(strings.Fields(d.Doc)); d.Role != starter.Helper && words < minContractWords {
 			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", d.Name, words))
 		}
+		if d.Role == starter.Uncalled && s.Project > 1 && !s.IsOptimization() {
+			problems = append(problems, fmt.Sprintf("only the stage calls %s, so it is a helper: remove it from the table", d.Name))
+		}
 	}
 	if s.ID == p.Table[0].ID {
 		problems = append(problems, p.strayTests()...)
