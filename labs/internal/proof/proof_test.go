@@ -107,10 +107,11 @@ var breakages = map[string]breakage{
 		want:  []string{"TestExtra in", "TestAdd in", "TestGone is worth", "contract of Add has only 8 words"},
 	},
 	"a helper in the table": {
-		check: "table", stage: "1a",
+		check: "table", stage: "2a",
 		edits: []overlay.Edit{{File: code, Old: "is only Add's.", New: "returns a string that consists of n blanks and of nothing else."}},
 		table: func(s []course.Stage) {
-			s[0].Project, s[0].Functions = 2, append(s[0].Functions, course.Function{File: code, Name: "pad"})
+			s[0].ID, s[0].Project, s[1].ID, s[1].Project = "2a", 2, "2b", 2
+			s[0].Functions = append(s[0].Functions, course.Function{File: code, Name: "pad"})
 		},
 		want: []string{"only the stage calls pad"},
 	},
