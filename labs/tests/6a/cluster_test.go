@@ -152,11 +152,22 @@ func (c *cluster) replicate(g group, rounds int) {
 // then still in flight.
 func (c *cluster) elect(g group) bool {
 	c.say("node %d campaigns, and reaches only %v", g[0].id, g[1:])
-	return c.campaign(g)
+	c.campaign(g, func() bool { return g[0].leader })
+	return g[0].leader
 }
 
-func (c *cluster) campaign(g group) bool {
-	for attempt := 0; attempt < 5 && !g[0].leader; attempt++ {
+// stand is like elect, but stops when the node enters a new term. Its requests for votes are then still in flight.
+func (c *cluster) stand(g group) {
+	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)
+	term := g[0].term
+	if c.campaign(g, func() bool { return g[0].term > term }); !c.sends(g[0]) {
+		g[0].tick()
+	}
+	c.flying = nil
+}
+
+func (c *cluster) campaign(g group, done func() bool) {
+	for attempt := 0; attempt < 5 && !done(); attempt++ {
 		if attempt == 3 { // voters may refuse as long as they believe in a leader (dissertation §4.2.3)
 			for _, voter := range g[1:] {
 				for i := 0; i == 0 || voter.leader && i < raft.MaxElectionTicks; i++ {
@@ -166,11 +177,10 @@ func (c *cluster) campaign(g group) bool {
 		}
 		c.flying = nil
 		c.timeout(g[0])
-		for i := 0; i < 12 && len(c.flying) > 0 && !g[0].leader; i++ {
+		for i := 0; i < 12 && len(c.flying) > 0 && !done(); i++ {
 			c.round(g)
 		}
 	}
-	return g[0].leader
 }
 
 func (c *cluster) propose(h *host, commands int) {
@@ -262,7 +272,7 @@ func (c *cluster) probe(majority group) {
 	for _, h := range g {
 		h.start()
 	}
-	f.campaign(g)
+	f.campaign(g, func() bool { return g[0].leader })
 	f.await(g, 1)
 	c.probed[id] = true
 }

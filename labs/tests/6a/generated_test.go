@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tinykv/labs/tests/explain"
+	"tinykv/labs/textbook/raft"
 )
 
 func TestGeneratedFaults(t *testing.T) {
@@ -54,8 +55,12 @@ func simulate(t *explain.Case, size int, compacts bool) {
 				rest := c.hosts.without(g...)
 				g = append(g, rest[a%len(rest)])
 			}
-			if !h.leader {
+			switch {
+			case h.leader:
+			case b < 10:
 				c.elect(g)
+			default:
+				c.stand(g)
 			}
 		case kind < 9:
 			c.say("time passes for node %d until it sends something", h.id)
@@ -86,6 +91,56 @@ func simulate(t *explain.Case, size int, compacts bool) {
 		h.fuse = 0
 	}
 	c.agree(c.hosts)
+}
+
+// Nodes 1 and 3 are candidates at once. Node 3 then sleeps while the others go on, and its requests arrive at the end. That finds
+// each way to forget a vote, which would otherwise need much luck, above all with pre-vote.
+func TestGeneratedElections(t *testing.T) {
+	run(t, 1500, func(t *explain.Case) {
+		c := newCluster(t, 3)
+		if t.OneIn(2) && c.elect(c.nodes(2, 1, 3)) {
+			c.replicate(c.nodes(2, 1, 3), 6)
+		}
+		c.stand(c.nodes(3, 1+t.IntN(2)))
+		if !t.OneIn(4) {
+			c.stand(c.nodes(1, 2))
+		}
+		for range t.Steps(6) {
+			kind, first, n := t.IntN(8), t.IntN(2), t.IntN(6)
+			g := c.nodes(1+first, 2-first)
+			switch {
+			case kind < 2:
+				c.resend(c.hosts[0], c.hosts[1])
+			case kind < 4:
+				c.restart(g[0])
+			case kind < 5:
+				c.arm(g[0], 1+n%3)
+			case kind < 6 && g[0].leader:
+				c.say("node %d is cut off for a long time", g[0].id)
+				for i := 0; i < 3*raft.MaxElectionTicks && g[0].leader; i++ {
+					c.pass(1, g[:1])
+				}
+			case kind < 7 && g[0].leader:
+				c.propose(g[0], 1)
+				fallthrough
+			default:
+				c.replicate(g, 1+n)
+			}
+		}
+		c.resend(c.hosts[2], c.hosts[0])
+		c.resend(c.hosts[2], c.hosts[1])
+		if c.hosts[2].leader && len(c.committed) > 0 {
+			c.agree(c.hosts)
+		}
+	})
+}
+
+// resend delivers all that one node has ever sent to another, and the replies.
+func (c *cluster) resend(from, to *host) {
+	c.say("all messages that node %d has sent to node %d arrive, and so do the replies", from.id, to.id)
+	c.flying = slices.DeleteFunc(slices.Clone(c.sent[to.id]), func(m message) bool { return m.from != from.id })
+	c.round(group{from, to})
+	c.round(group{from, to})
 }
 
 // arm lets a node crash within a call, before its nth Save from now. It does nothing if n is 0.

@@ -114,8 +114,10 @@ type client struct {
 	startTS uint64
 	txn     percolator.Transaction
 
-	quiet      bool // the story leaves its requests out
-	fault      fault
+	quiet      bool  // the story leaves its requests out
+	fault      fault // of the next request
+	outage     int   // so many further requests for the same key have the same fault
+	faultyKey  string
 	calls      int
 	waits      int
 	unanswered bool
@@ -164,8 +166,7 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 		k.pause()
 	}
 	c.sent = append(c.sent, r)
-	fault := k.fault
-	k.fault = none
+	fault := k.nextFault(key)
 	if fault == twice {
 		_, _ = c.execute(r)
 	}
@@ -181,6 +182,17 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 		return nil, errNoReply
 	}
 	return reply, nil
+}
+
+func (k *client) nextFault(key string) (f fault) {
+	if k.fault == none || k.faultyKey != "" && k.faultyKey != key {
+		return none
+	}
+	f, k.faultyKey = k.fault, key
+	if k.outage--; k.outage < 0 {
+		k.fault, k.faultyKey = none, ""
+	}
+	return f
 }
 
 // background prepares work that stops before each request and each timestamp. Each call of step runs it up to the next one, and reports

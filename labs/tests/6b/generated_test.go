@@ -125,6 +125,7 @@ func TestGeneratedHistories(t *testing.T) {
 					clients[slot], steps[slot] = k, k.background(func() { transact(k, reads, writes) })
 				}
 				clients[slot].fault = []fault{9: twice, 10: replyLost, 11: requestLost, 15: none}[kind]
+				clients[slot].outage = n / 20
 				for range 1 + n%5 {
 					if !steps[slot]() {
 						clients[slot] = nil

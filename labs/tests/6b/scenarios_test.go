@@ -170,8 +170,9 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 func TestReaderFinishesForADeadClient(t *testing.T) {
 	atEachStep(t, 3, func(c *cluster, w *transfer, first int) {
 		c.Logf("the client of %s dies", w.name)
+		reader := c.begin()
 		c.expire()
-		c.checkAnswer(w, c.outcome(c.begin(), first))
+		c.checkAnswer(w, c.outcome(reader, first))
 	})
 }
 
@@ -208,11 +209,11 @@ func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 }
 
 func TestCommitWithoutAReply(t *testing.T) {
-	atEachStep(t, 4, func(c *cluster, w *transfer, variant int) {
-		w.fault = []fault{requestLost, replyLost}[variant%2]
+	atEachStep(t, 8, func(c *cluster, w *transfer, variant int) {
+		w.fault, w.outage = []fault{requestLost, replyLost}[variant%2], variant/4*20 // the outage is for a client that tries again
 		lost := len(c.sent)
 		w.finish()
-		if variant >= 2 && lost < len(c.sent) {
+		if variant%4 >= 2 && lost < len(c.sent) {
 			c.repeat(c.sent[lost])
 		}
 		c.expire()
