@@ -60,7 +60,11 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 
 // printNextStage says what to do after a stage in which all tests pass.
 func printNextStage(out io.Writer, done course.Stage) {
-	fmt.Fprintf(out, "\n  see it run         make play    (\"See it run\" in %s says what to try)\n", done.Handout)
+	command := "make play"
+	if done.Project == 6 { // its code is not part of the database
+		command = "make read STAGE=" + done.ID
+	}
+	fmt.Fprintf(out, "\n  see it run         %s    (\"See it run\" in %s says what to try)\n", command, done.Handout)
 	if later := course.After(course.Stages(), done.ID); len(later) > 0 {
 		fmt.Fprintf(out, "  the next stage     make read STAGE=%s    (%s)\n", later[0].ID, later[0].Title)
 	}

@@ -184,10 +184,8 @@ func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
 // gets a command or none, and exchanges any number of messages with its voter. Then all nodes crash. So a state is just the three
 // disks, and needs no knowledge of a node's types. Figure 8 has three leaders and a probe.
 func search(t *testing.T, leaders int, compacts bool) {
-	const (
-		maxRounds = 8
-		maxStates = 500 // that are continued: another design may have far more states than the reference
-	)
+	const maxRounds = 8
+	maxStates := explain.Cases(500) // that are continued: another design may have far more states than the reference
 	var states, continued int
 	run(t, 1, func(t *explain.Case) {
 		level, seen := []*cluster{newSeededCluster(t, 3, 1).fork()}, map[[sha256.Size]byte]bool{}

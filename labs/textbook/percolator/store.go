@@ -1,4 +1,4 @@
-// The store: four commands, each on one key.
+// The store: its commands, and its layout in the engine.
 
 package percolator
 

@@ -1,4 +1,4 @@
-// The algorithm. Sections and figures are those of the extended Raft paper.
+// The algorithm: elections, replication, snapshots. Sections and figures are those of the extended Raft paper.
 
 package raft
 
@@ -142,9 +142,7 @@ func (n *node) Step(from int, data []byte) {
 	}
 }
 
-// Elections (§5.2, §5.4.1).
-
-// resetTimer draws a new timeout each time, so that a split vote doesn't repeat.
+// resetTimer draws a new timeout each time, so that a split vote doesn't repeat (§5.2).
 func (n *node) resetTimer() { n.timer = electionTicks + n.Rand.IntN(electionTicks) }
 
 // follow notes that the current term has a leader, and that it is alive.
@@ -153,6 +151,7 @@ func (n *node) follow() {
 	n.resetTimer()
 }
 
+// campaign begins a new term, in which the node votes for itself (§5.2).
 func (n *node) campaign() {
 	n.role, n.Term, n.Vote = candidate, n.Term+1, n.ID
 	n.save()
@@ -165,7 +164,7 @@ func (n *node) campaign() {
 }
 
 // onRequestVote grants one vote in a term, to a candidate whose log is at least as up to date as this one. A committed entry is on
-// a majority, and that overlaps with the winner's voters. So the winner has the entry.
+// a majority, and that overlaps with the winner's voters. So the winner has the entry (§5.4.1).
 func (n *node) onRequestVote(from int, m message) {
 	lastTerm := n.termAt(n.last())
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.Index >= n.last()
@@ -178,6 +177,7 @@ func (n *node) onRequestVote(from int, m message) {
 	n.send(from, message{Kind: voteReply, OK: granted})
 }
 
+// countVote makes the candidate the leader once a majority has voted for it.
 func (n *node) countVote(from int) {
 	n.votes[from] = true // a set, because a vote may arrive twice
 	if !n.isMajority(len(n.votes)) {
@@ -187,8 +187,6 @@ func (n *node) countVote(from int) {
 	n.role, n.next, n.match = leader, slices.Repeat([]int{n.last() + 1}, n.Size+1), make([]int, n.Size+1)
 	n.broadcast()
 }
-
-// Replication (§5.3, §5.4.2).
 
 // Propose implements Node.
 func (n *node) Propose(command string) bool {
@@ -210,6 +208,7 @@ func (n *node) broadcast() {
 	}
 }
 
+// replicate sends a follower the entries from its next index on, or the snapshot if that has replaced the first of them.
 func (n *node) replicate(to int) {
 	prev := n.next[to] - 1
 	if prev < n.Snapshot.Index {
@@ -219,7 +218,7 @@ func (n *node) replicate(to int) {
 	n.send(to, message{Kind: appendEntries, Index: prev, LogTerm: n.termAt(prev), Entries: n.after(prev), Commit: n.commit})
 }
 
-// onAppendEntries accepts entries if the one before them matches. By induction, the logs then match up to there.
+// onAppendEntries accepts entries if the one before them matches. By induction, the logs then match up to there (§5.3).
 func (n *node) onAppendEntries(from int, m message) {
 	if !n.has(m.Index, m.LogTerm) {
 		n.send(from, message{Kind: appendReply, Index: min(m.Index-1, n.last())})
@@ -238,6 +237,7 @@ func (n *node) onAppendEntries(from int, m message) {
 	n.send(from, message{Kind: appendReply, OK: true, Index: matched})
 }
 
+// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so the match never goes back.
 func (n *node) onAppendReply(from int, m message) {
 	if m.OK {
 		n.match[from] = max(n.match[from], m.Index)
@@ -265,6 +265,7 @@ func (n *node) advanceCommit() {
 	}
 }
 
+// commitTo raises the commit index, and applies the entries up to it.
 func (n *node) commitTo(index int) {
 	n.commit = max(n.commit, index)
 	for n.applied < n.commit {
@@ -273,14 +274,13 @@ func (n *node) commitTo(index int) {
 	}
 }
 
-// Snapshots (§7).
-
 // Compact implements Node.
 func (n *node) Compact(data string) {
 	n.Snapshot, n.Log = snapshot{n.applied, n.termAt(n.applied), data}, n.after(n.applied)
 	n.save()
 }
 
+// onInstallSnapshot replaces the state machine by the leader's snapshot (§7, figure 13).
 func (n *node) onInstallSnapshot(from int, s snapshot) {
 	if s.Index > n.commit { // an older snapshot would take the state machine back
 		var rest []entry
@@ -299,8 +299,6 @@ func (n *node) restore() {
 	n.Host.Restore(n.Snapshot.Data)
 }
 
-// The log.
-
 func (n *node) last() int { return n.Snapshot.Index + len(n.Log) }
 
 // after returns the entries after an index, which is between the snapshot's and the last.
@@ -318,8 +316,6 @@ func (n *node) termAt(index int) uint64 {
 func (n *node) has(index int, term uint64) bool {
 	return index <= n.Snapshot.Index || index <= n.last() && n.termAt(index) == term
 }
-
-// The group, the network and the disk.
 
 func (n *node) isMajority(nodes int) bool { return 2*nodes > n.Size }
 
