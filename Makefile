@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos recovery backup reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -162,6 +162,10 @@ failover: ## kill -9 the leader of three schedulers under load | KILLS=50
 chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
 
+recovery: ## lose the majority of the stores, and rebuild the regions | RUNS=100 SEED=1
+	$(GO) test -count=1 -run '^TestSurvivorOfThree' ./kv
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+
 ## Checks of the course
 
 proof: labs ## graded tests must fail on stubs and pass on the reference | STAGE=1a
@@ -205,6 +209,9 @@ reads: ## many gets of 6 MiB at once, and their memory | READS=1000
 
 snapshot: ## the memory that a large snapshot takes | MIB=256
 	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
+
+backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
+	$(GO) test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv -backup-mib $(or $(MIB),256)
 
 ## Generated files
 

@@ -51,6 +51,13 @@ func run(t *testing.T, p launcher.Program, args ...string) *launcher.Process {
 	return process
 }
 
+// loggingOutput returns the program with its standard output in its log.
+func loggingOutput(t *testing.T) launcher.Program {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	return launcher.Program{Command: []string{"sh", "-c", `exec "$0" "$@" >&2`, self}, Env: program.Env}
+}
+
 // serveArgs are the arguments of a standalone store.
 func serveArgs(dir, engine string) []string {
 	return []string{"serve", "--data-dir", dir, "--engine", engine,

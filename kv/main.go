@@ -6,6 +6,8 @@
 //	go run ./kv play                                                  a cluster of three and a shell, on a temporary directory
 //	go run ./kv sql --tidb-server PATH                                the same with TiDB, and a SQL prompt
 //	go run ./kv certs tls 127.0.0.1                                   certificates for a cluster with TLS
+//	go run ./kv backup DIR, go run ./kv restore DIR                   save a cluster, and load it into an empty one
+//	go run ./kv remove-failed-stores 2,3                              the last resort after the loss of a majority
 //	go run ./kv blacklist                                             the SQL that prepares a TiDB for these stores
 //
 // This package has flags and commands only. The server is package node, the cluster of play is package play.
@@ -40,6 +42,7 @@ func newRootCommand() *cobra.Command {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newBlacklistCommand(), newPlayCommand(), newSQLCommand())
+	root.AddCommand(newBackupCommand(), newRestoreCommand(), newRemoveFailedStoresCommand())
 	return root
 }
 

@@ -3,7 +3,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -55,7 +57,11 @@ func newServeCommand() *cobra.Command {
 		if err := flags.complete(cmd); err != nil {
 			return err
 		}
-		return serve(cmd.Context(), flags.Config, cmd.OutOrStdout())
+		for {
+			if err := serve(cmd.Context(), flags.Config, cmd.OutOrStdout()); !errors.Is(err, node.ErrRestart) {
+				return err
+			}
+		}
 	}
 	return cmd
 }
@@ -155,7 +161,7 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	return nil
 }
 
-// serve runs a store until a signal, or a failure.
+// serve runs a store until a signal, a failure, or node.ErrRestart.
 func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -169,15 +175,17 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	fmt.Fprintf(out, "ready store=%s scheduler=%s status=%s cluster=%d id=%d\n",
 		n.Addr(), n.SchedulerAddr(), n.StatusAddr(), n.ClusterID(), n.StoreID())
 	select {
-	case err := <-n.Err():
-		return err // without Close: it would wait for a disk that has failed
+	case err = <-n.Err():
+		if !errors.Is(err, node.ErrRestart) {
+			return err // without Close: it would wait for a disk that has failed
+		}
 	case <-ctx.Done():
+		cfg.Logger.Info("stopping; a second signal stops at once")
 	}
-	cfg.Logger.Info("stopping; a second signal stops at once")
 	stop()
 	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
-	return n.Close(limit)
+	return cmp.Or(n.Close(limit), err)
 }
 
 func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {

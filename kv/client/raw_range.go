@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"time"
+
+	"google.golang.org/grpc/metadata"
 
 	"tinykv/kv/region"
 	"tinykv/proto/kvrpcpb"
@@ -25,6 +28,7 @@ type ScanOptions struct {
 	Start, End []byte
 	KeyOnly    bool // leave the values out
 	Reverse    bool
+	TTLs       bool // raw pairs come with their remaining times to live
 }
 
 // Scan returns at most limit pairs. A negative limit is an error.
@@ -114,11 +118,18 @@ func (r Raw) pageOf(
 	if opts.Reverse {
 		what = fmt.Sprintf("scan backwards %v", region.Range{Start: opts.End, End: opts.Start})
 	}
+	if opts.TTLs { // our extension of the protocol: commit_ts of each pair holds its time to live
+		ctx = metadata.AppendToOutgoingContext(ctx, "tinykv-scan-ttl", "1")
+	}
 	res, at, err := r.c.call(ctx, what, reads, r.find(opts), func(at regionLocation, kv *kvrpcpb.Context) request {
-		return rawScan(&kvrpcpb.RawScanRequest{
+		req := rawScan(&kvrpcpb.RawScanRequest{
 			Context: kv, StartKey: opts.Start, EndKey: opts.clip(at.Region.Range), Limit: uint32(limit),
 			KeyOnly: opts.KeyOnly, Reverse: opts.Reverse, Cf: r.cf,
 		})
+		if opts.TTLs {
+			req.frame = nil // a request in a frame has no headers
+		}
+		return req
 	})
 	if err != nil {
 		return nil, nil, false, err
@@ -127,7 +138,7 @@ func (r Raw) pageOf(
 		if err := keyError(p.GetError()); err != nil {
 			return nil, nil, false, fmt.Errorf("%s: %w", what, err)
 		}
-		pair := Pair{Key: p.GetKey()}
+		pair := Pair{Key: p.GetKey(), TTL: time.Duration(p.GetCommitTs()) * time.Second}
 		if !opts.KeyOnly {
 			pair.Value = nonNil(p.GetValue())
 		}

@@ -24,6 +24,12 @@ func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, err
 	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts, math.MaxInt))
 }
 
+// IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an error. The stores refuse it once the
+// safe point has passed the timestamp: see HoldSafePoint of the scheduler's client.
+func (c *Client) IterateAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
+	return c.all(ctx, snapshotReader{c, percolator.Snapshot{Cluster: txnStores{c}, TS: ts}}, opts, math.MaxInt)
+}
+
 // Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more than it needs. A negative limit
 // is an error.
 func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {

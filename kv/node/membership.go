@@ -59,8 +59,9 @@ type membership struct {
 	// failures counts the heartbeats that have failed. After one, the scheduler may have lost everything, so all is reported again.
 	failures atomic.Uint64
 
-	mu        sync.Mutex // guards addresses
+	mu        sync.Mutex // guards all below
 	addresses map[uint64]string
+	removed   map[uint64]bool // tombstones
 }
 
 func (n *Node) newMembership(kind string, data engine.Engine) (*membership, error) {
@@ -72,7 +73,7 @@ func (n *Node) newMembership(kind string, data engine.Engine) (*membership, erro
 	m := &membership{
 		scheduler: pd, tls: n.cfg.TLS, system: n.cfg.system, dir: n.dir, data: data, log: n.cfg.Logger,
 		self:      client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
-		addresses: map[uint64]string{},
+		addresses: map[uint64]string{}, removed: map[uint64]bool{},
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.cfg.Labels)) {
 		m.self.Labels = append(m.self.Labels, client.Label{Key: key, Value: n.cfg.Labels[key]})
@@ -107,7 +108,10 @@ func (m *membership) join(ctx context.Context) (created bool, err error) {
 	if err := m.checkUnique(ctx); err != nil {
 		return false, err
 	}
-	return m.register(ctx)
+	if created, err = m.register(ctx); err != nil {
+		return false, err
+	}
+	return created, m.loadAddresses(ctx) // before the first message of a store that was removed
 }
 
 // checkUnique returns an error if another process runs as this store. To the scheduler, such a duplicate looks like a store that
@@ -222,15 +226,25 @@ func (m *membership) deadlockDetector(ctx context.Context) (string, error) {
 	return m.Address(ctx, first.Leader.StoreID)
 }
 
-// loadAddresses remembers the addresses of all stores, for Address.
+// loadAddresses remembers the addresses of all stores, for Address, and which stores were removed.
 func (m *membership) loadAddresses(ctx context.Context) error {
-	stores, err := m.scheduler.Stores(ctx)
+	stores, err := m.scheduler.AllStores(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range stores {
 		m.addresses[s.Store.ID] = s.Store.Address
+		if s.Store.State == client.Tombstone {
+			m.removed[s.Store.ID] = true
+		}
 	}
 	return err
+}
+
+// isRemoved reports whether a store is known to be a tombstone.
+func (m *membership) isRemoved(storeID uint64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.removed[storeID]
 }
 
 // Address implements transport.Resolver. While the scheduler does not answer, it returns the last known address.

@@ -63,7 +63,7 @@ type Node struct {
 }
 
 // Start starts a node and returns when it serves. A store of a cluster waits for the scheduler until ctx ends; ctx has no
-// influence after Start. An error is one line that says what to do.
+// influence after Start. An error is one line that says what to do, or ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
@@ -95,7 +95,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.cfg.standalone() {
 		s, err = n.openStandalone(ctx, ports.scheduler)
 	} else {
-		s, err = n.openReplicated(ctx)
+		s, err = n.openReplicated(ctx, ports)
 	}
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (n *Node) ClusterID() uint64 { return n.dir.Identity().ClusterID }
 func (n *Node) StoreID() uint64 { return n.dir.Identity().StoreID }
 
 // Err returns a channel with the first error after which the node can't serve: a disk or a listener has failed. The program
-// should end then. All acknowledged writes are durable.
+// should end then. All acknowledged writes are durable. The exception is ErrRestart.
 func (n *Node) Err() <-chan error { return n.err }
 
 func (n *Node) fail(err error) {
@@ -314,6 +314,9 @@ func (n *Node) serve(s storage, p ports) {
 	reflection.Register(g)
 	page := n.statusPage(s)
 	s.register(g, page)
+	if !n.cfg.standalone() {
+		n.registerRecovery(page, s)
+	}
 
 	go func() {
 		if err := g.Serve(n.cfg.TLS.Listener(p.store)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {

@@ -45,7 +45,7 @@ type replicatedStore struct {
 	failPoints *failpoint.Set // nil without Config.Faults
 }
 
-func (n *Node) openReplicated(ctx context.Context) (storage, error) {
+func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err := n.checkDataPresent(); err != nil {
 		return nil, err
 	}
@@ -76,6 +76,10 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
+	opened := raftstore.Options{ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: data, Snapshots: snapshots}
+	if err := n.awaitRecovery(ctx, opened, p); err != nil {
+		return nil, err
+	}
 	s := &replicatedStore{membership: n.membership}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
@@ -94,7 +98,7 @@ func (n *Node) openReplicated(ctx context.Context) (storage, error) {
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
-				Network: transport.GRPC(n.cfg.transportOptions()...),
+				Removed: n.membership.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{r, func() (uint64, uint64) { return n.cfg.system.diskSpace(n.dir.Snapshots()) }})
 			return s.transport
 		},

@@ -89,7 +89,7 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 func (n *Node) checkSchedulerData() error {
 	hasData, err := scheduler.CheckDir(n.dir.Scheduler())
 	if err == nil && !hasData && n.dir.Identity().Joined() {
-		return fmt.Errorf("%s is empty, but the store has data: restore it from a backup", n.dir.Scheduler())
+		return fmt.Errorf("%s is empty, but the store has data: start a store with an empty --data-dir, and load a backup with kv restore", n.dir.Scheduler())
 	}
 	return err
 }

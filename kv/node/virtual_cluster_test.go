@@ -118,14 +118,19 @@ func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options
 	c.schedulerOptions = scheduler.Options{Member: scheduler.NewMemory("http://" + schedulerAddr), Balance: balancing}
 	c.startScheduler()
 	for i := range stores {
-		m := &machine{c: c, ip: fmt.Sprint("10.0.1.", i+1), random: c.newRandom(), disk: vfs.NewCrashableMem()}
-		cfg.DataDir, cfg.Addr, cfg.StatusAddr = "/data", m.ip+":20160", m.ip+":20180"
-		cfg.Schedulers, cfg.Faults = []string{schedulerAddr}, true
-		m.cfg = cfg
-		c.machines = append(c.machines, m)
-		c.running.Go(m.supervise)
+		c.addMachine(i+1, cfg)
 	}
 	c.awaitConvergence()
+}
+
+// addMachine starts a store on a new machine with this number.
+func (c *virtualCluster) addMachine(number int, cfg Config) {
+	m := &machine{c: c, ip: fmt.Sprint("10.0.1.", number), random: c.newRandom(), disk: vfs.NewCrashableMem()}
+	cfg.DataDir, cfg.Addr, cfg.StatusAddr = "/data", m.ip+":20160", m.ip+":20180"
+	cfg.Schedulers, cfg.Faults = []string{schedulerAddr}, true
+	m.cfg = cfg
+	c.machines = append(c.machines, m)
+	c.running.Go(m.supervise)
 }
 
 func (c *virtualCluster) startScheduler() {
@@ -252,8 +257,10 @@ func (p *process) run(disk *vfs.MemFS) {
 	case <-p.alive.Done():
 	case <-p.stop:
 	case err := <-n.Err():
-		p.exit(err)
-		p.kill()
+		if !errors.Is(err, ErrRestart) {
+			p.exit(err)
+			p.kill()
+		}
 	}
 	limit, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

@@ -10,6 +10,8 @@
 // Each turn of the loop takes all queued events, and carries out the effects that kv/raftstore/store returns. During the sync of the raft log
 // the next events arrive. So the slower the disk is, the more events share a sync.
 //
+// Inspect and Rebuild work on the disks of a store that doesn't run, after the loss of a majority: see package recovery.
+//
 // # Invariants
 //
 //  1. The effects of a turn are carried out in order, and before the next turn begins.

@@ -92,6 +92,7 @@ func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnarySe
 	method := path.Base(info.FullMethod)
 	ctx, cancel := withExecutionLimit(ctx, contextOf(req).GetMaxExecutionDurationMs())
 	defer cancel()
+	next = s.withTTLs(ctx, req, next)
 	resp, held, err := s.serve(ctx, method, req, func(ctx context.Context) (any, error) { return next(ctx, req) })
 	if held != nil {
 		return untilSent(resp, held), nil

@@ -155,9 +155,14 @@ func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err erro
 }
 
 // Stores returns all stores except tombstones, without their statistics. Error: ErrNotBootstrapped.
-func (c *Client) Stores(ctx context.Context) (stores []StoreInfo, err error) {
+func (c *Client) Stores(ctx context.Context) ([]StoreInfo, error) { return c.stores(ctx, true) }
+
+// AllStores is Stores with the tombstones.
+func (c *Client) AllStores(ctx context.Context) ([]StoreInfo, error) { return c.stores(ctx, false) }
+
+func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreInfo, err error) {
 	err = c.call(ctx, "list the stores", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-		res, err := pd.GetAllStores(ctx, &pdpb.GetAllStoresRequest{Header: h, ExcludeTombstoneStores: true})
+		res, err := pd.GetAllStores(ctx, &pdpb.GetAllStoresRequest{Header: h, ExcludeTombstoneStores: noTombstones})
 		stores = nil
 		for _, s := range res.GetStores() {
 			stores = append(stores, toStoreInfo(s, nil))

@@ -104,6 +104,20 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	return c.changeStore(info.Store), nil
 }
 
+// RemoveFailedStore makes a store a tombstone, although regions may have replicas on it. The store may be unknown, as after the
+// scheduler has lost its data. Errors: ErrNotBootstrapped; ErrInvalid for an id of zero.
+func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
+	switch {
+	case !c.meta.Bootstrapped:
+		return Change{}, ErrNotBootstrapped
+	case id == 0:
+		return Change{}, fmt.Errorf("%w: store id 0", ErrInvalid)
+	}
+	s := c.stores[id].Store
+	s.ID, s.State = id, Tombstone
+	return c.changeStore(s), nil
+}
+
 // DrainStore makes a store offline: its replicas have to move to other stores. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrTombstone.
 func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.State = Offline })

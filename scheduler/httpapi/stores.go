@@ -118,6 +118,11 @@ func (a *api) setState(r *http.Request) (any, error) {
 		return "the store is up", a.server.UndrainStore(id)
 	case "offline":
 		return a.drain(r)
+	case "tombstone":
+		if !r.URL.Query().Has("force") {
+			return nil, invalid("state %q: use Up or Offline; after the loss of a majority, use kv remove-failed-stores", state)
+		}
+		return "the store is removed", a.server.RemoveFailedStore(id)
 	default:
 		return nil, invalid("state %q: use Up or Offline", state)
 	}

@@ -33,7 +33,7 @@ const (
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
 	// damagedAdvice is what to do with damaged files.
-	damagedAdvice = "restore the directory from a backup, or use an empty one and --recover-cluster"
+	damagedAdvice = "use an empty directory and --recover-cluster, or replace this scheduler if others run: see doc/schedulers.md"
 )
 
 // A scheduler writes little. With etcd's default, a new directory has 64 MB.

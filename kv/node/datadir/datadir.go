@@ -20,6 +20,7 @@ const (
 	schedulerName = "scheduler"
 	raftName      = "raft"
 	snapshotsName = "snapshots"
+	recoveryName  = "RECOVERY"
 )
 
 // Dir is an opened data directory.
@@ -115,6 +116,9 @@ func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 
 // Probe returns the file that the store writes to see whether its disk works.
 func (d *Dir) Probe() string { return d.file("PROBE") }
+
+// Recovery returns the file that exists while a replicated store is stopped for the removal of failed stores.
+func (d *Dir) Recovery() string { return d.file(recoveryName) }
 
 // Join saves the ids of the store. Call it before the store uses them: see invariant 3.
 func (d *Dir) Join(ids IDs) error {

@@ -54,7 +54,7 @@ func (id Identity) encode() []byte {
 	return b.Bytes()
 }
 
-var errDamaged = errors.New("is damaged: restore this file from a backup, or choose another directory")
+var errDamaged = errors.New("is damaged: choose another directory; a new store gets the data from other replicas, or from kv restore")
 
 // decodeIdentity reads the content of IDENTITY. Its errors complete the sentence "the file ...".
 func decodeIdentity(data []byte) (Identity, error) {

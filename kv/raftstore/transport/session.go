@@ -5,6 +5,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"tinykv/kv/raftstore/replica"
 )
@@ -62,6 +63,9 @@ func (t *Transport) registerSession(s *session) (before *session, err error) {
 // checkHello returns why a hello is refused, and counts it.
 func (t *Transport) checkHello(h hello) error {
 	err := h.check(t.options.ClusterID, t.options.StoreID)
+	if err == nil && t.options.Removed != nil && t.options.Removed(h.from) {
+		err = fmt.Errorf("%w: you are store %d, which was removed from the cluster; start a new store with an empty directory", errOtherStore, h.from)
+	}
 	if err == nil {
 		return nil
 	}

@@ -52,7 +52,8 @@ type Resolver interface {
 type Options struct {
 	ClusterID, StoreID uint64
 	Resolver           Resolver
-	Network            Network // default: gRPC
+	Removed            func(store uint64) bool // reports whether the streams of a store must be refused; default: never
+	Network            Network                 // default: gRPC
 	Log                *slog.Logger
 	Seed               uint64 // of the jitter of backoffs
 

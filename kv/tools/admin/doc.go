@@ -5,6 +5,8 @@
 //
 // The scheduler plans every change (scheduler/balance). Regions only asks for one, and waits until the scheduler sees its result.
 //
+// Recovery removes failed stores after the loss of a majority (recovery.go). It is the only change that bypasses the operators.
+//
 // # Invariants
 //
 //  1. A request that is refused has no effect. One that may succeed later is repeated.

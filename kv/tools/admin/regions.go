@@ -47,6 +47,12 @@ func (r Regions) Undrain(ctx context.Context, storeID uint64) error {
 	return r.callScheduler(ctx, http.MethodPost, fmt.Sprintf("/store/%d/state?state=Up", storeID), nil)
 }
 
+// AdvanceTimestamps makes all later timestamps greater than ts.
+func (r Regions) AdvanceTimestamps(ctx context.Context, ts uint64) error {
+	body := fmt.Appendf(nil, `{"tso": "%d"}`, ts)
+	return r.callScheduler(ctx, http.MethodPost, "/admin/reset-ts", body)
+}
+
 // TransferLeader makes a store the leader of a region.
 func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) error {
 	return r.run(ctx, regionID, operator{"name": "transfer-leader", "region_id": regionID, "to_store_id": storeID},

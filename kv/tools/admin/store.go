@@ -74,13 +74,17 @@ func ignoreBody(io.Reader) error { return nil }
 
 // call sends a request, and passes the body of a successful response to read.
 func call(ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error) error {
+	return callVia(ctx, tls.Transport(), method, tls.Scheme()+"://"+target, body, read)
+}
+
+func callVia(ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, tls.Scheme()+"://"+target, body)
+	req, err := http.NewRequestWithContext(ctx, method, url, body)
 	if err != nil {
 		return err
 	}
-	resp, err := (&http.Client{Transport: tls.Transport()}).Do(req)
+	resp, err := (&http.Client{Transport: transport}).Do(req)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRetry, err)
 	}

@@ -27,7 +27,7 @@ func Damaged(dir string, err error, advice string) error {
 
 func remedy(advice string) string {
 	if advice == "" {
-		return "restore the directory from a backup, or start with an empty one"
+		return "start with an empty directory, and load a backup with kv restore"
 	}
 	return advice
 }

@@ -1,0 +1,251 @@
+// Backup and restore (package br) on whole nodes in virtual time.
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/client"
+	"tinykv/kv/region"
+	"tinykv/kv/tools/br"
+	"tinykv/scheduler/balance"
+)
+
+var rawCFs = []string{"default", "lock", "write"}
+
+// backupCluster is a cluster of one store with generated pairs of all kinds in several regions.
+type backupCluster struct {
+	*virtualCluster
+	kv     *client.Client
+	random *rand.Rand
+	job    br.Job
+
+	callsLeft atomic.Int64 // calls of job to stores, until interrupt is called
+	writes    atomic.Int64 // requests of job that write
+	interrupt atomic.Pointer[context.CancelFunc]
+}
+
+func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
+	dir := filepath.Join(t.TempDir(), "backup")
+	inVirtualTime(t, seed, func(v *virtualCluster) {
+		v.start(1, Config{}, balance.Options{Replicas: 1})
+		c := &backupCluster{virtualCluster: v, random: v.newRandom()}
+		c.kv, _ = v.connect("10.0.2.1", client.Options{})
+		c.job = br.Job{Dir: dir, FileBytes: 2 << 10, Out: io.Discard}
+		c.job.Client, _ = v.connect("10.0.2.2", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}})
+		_, _, err := c.kv.Scheduler().SplitRegions(v.ctx, [][]byte{c.randomKey(), c.randomKey(), c.randomKey()})
+		require.NoError(v.t, err)
+		c.write()
+		test(c)
+	})
+}
+
+func (c *backupCluster) count(
+	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	if strings.HasSuffix(method, "Put") || strings.HasSuffix(method, "Prewrite") || strings.HasSuffix(method, "SplitRegions") {
+		c.writes.Add(1)
+	}
+	if strings.HasPrefix(method, "/tikvpb.") && c.callsLeft.Add(-1) == 0 {
+		defer (*c.interrupt.Load())()
+	}
+	return send(ctx, method, req, res, conn, opts...)
+}
+
+func (c *backupCluster) randomKey() (key []byte) {
+	for range 1 + c.random.IntN(10) {
+		key = append(key, oneOf[byte](c.random, 0, 'a', 0xff))
+	}
+	return key
+}
+
+// write sets random keys of all kinds. Some raw pairs have a time to live.
+func (c *backupCluster) write() {
+	pairs := func() (pairs []client.Pair) {
+		for range 60 {
+			value := bytes.Repeat([]byte{byte(c.random.Int())}, oneOf(c.random, 0, 5, 300))
+			pairs = append(pairs, client.Pair{Key: c.randomKey(), Value: value, TTL: oneOf(c.random, 0, 0, 0, 2*time.Hour)})
+		}
+		return pairs
+	}
+	for _, cf := range rawCFs {
+		require.NoError(c.t, c.kv.Raw().CF(cf).BatchPut(c.ctx, pairs()))
+	}
+	c.setAll(pairs())
+}
+
+func (c *backupCluster) setAll(pairs []client.Pair) {
+	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) error {
+		for _, p := range pairs {
+			require.NoError(c.t, t.Set(p.Key, p.Value))
+		}
+		return nil
+	}))
+}
+
+// content returns all pairs by kind. The times to live are read one by one, and shown as the ten minutes in which they end.
+func (c *backupCluster) content() map[string][]client.Pair {
+	all := map[string][]client.Pair{}
+	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) (err error) {
+		all["txn"], err = t.Scan(c.ctx, client.ScanOptions{}, 1000)
+		return err
+	}))
+	for _, cf := range rawCFs {
+		pairs, err := c.kv.Raw().CF(cf).Scan(c.ctx, client.ScanOptions{}, 1000)
+		require.NoError(c.t, err)
+		for i := range pairs {
+			ttl, _, err := c.kv.Raw().CF(cf).TTL(c.ctx, pairs[i].Key)
+			require.NoError(c.t, err)
+			if ttl > 0 {
+				pairs[i].TTL = time.Duration(time.Now().Add(ttl).Round(10 * time.Minute).UnixNano())
+			}
+		}
+		all[cf] = pairs
+	}
+	return all
+}
+
+// deleteAll empties the cluster. The deletes of transactions stay, as versions.
+func (c *backupCluster) deleteAll() {
+	pairs := c.content()["txn"]
+	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) error {
+		for _, p := range pairs {
+			require.NoError(c.t, t.Delete(p.Key))
+		}
+		return nil
+	}))
+	for _, cf := range rawCFs {
+		require.NoError(c.t, c.kv.Raw().CF(cf).DeleteRange(c.ctx, region.Range{}))
+	}
+}
+
+// interrupted runs a job, and ends it after some calls to stores.
+func (c *backupCluster) interrupted(calls int, run func(context.Context) (*br.Manifest, error)) error {
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	c.interrupt.Store(&cancel)
+	c.callsLeft.Store(int64(calls))
+	defer c.callsLeft.Store(0)
+	_, err := run(ctx)
+	return err
+}
+
+func (c *backupCluster) mustBackUp() *br.Manifest {
+	m, err := c.job.Backup(c.ctx)
+	require.NoError(c.t, err)
+	return m
+}
+
+func (c *backupCluster) assertRestoreIsRefused(says string) {
+	c.t.Helper()
+	before := c.writes.Load()
+	_, err := c.job.Restore(c.ctx)
+	assert.ErrorContains(c.t, err, says)
+	assert.Equal(c.t, before, c.writes.Load(), "writes")
+}
+
+func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
+	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			withBackupCluster(t, seed, func(c *backupCluster) {
+				want := c.content()
+				require.ErrorIs(c.t, c.interrupted(2+c.random.IntN(12), c.job.Backup), context.Canceled)
+				c.assertRestoreIsRefused("incomplete")
+
+				c.setAll([]client.Pair{{Key: want["txn"][0].Key}, {Key: want["txn"][len(want["txn"])-1].Key}, {Key: c.randomKey()}})
+				_, err := c.kv.CollectGarbage(c.ctx, 1<<62)
+				require.NoError(c.t, err)
+				time.Sleep(20 * time.Second) // the store collects
+				m := c.mustBackUp()
+				safePoint, err := c.kv.CollectGarbage(c.ctx, 1<<62)
+				require.NoError(c.t, err)
+				assert.Greater(c.t, safePoint, m.TS, "the backup has ended its hold")
+
+				c.deleteAll()
+				calls := 1
+				for ; c.interrupted(calls, c.job.Restore) != nil; calls += 1 + c.random.IntN(40) {
+					require.Less(c.t, calls, 1000)
+					if _, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore")); !marked && len(c.content()["txn"]) > 0 {
+						break // only the last answer was lost
+					}
+				}
+				assert.Equal(c.t, want, c.content())
+			})
+		})
+	}
+}
+
+func TestContinuedRestoreWritesOnlyWhatIsMissing(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		c.job.Concurrency = 1
+		m := c.mustBackUp()
+		c.deleteAll()
+		for calls := 1; len(c.content()["write"]) == 0; calls += 20 { // the last kind
+			_ = c.interrupted(calls, c.job.Restore)
+		}
+		assert.Less(c.t, c.writes.Load(), int64(2*len(m.Files)+20))
+	})
+}
+
+func TestRawPairsThatExpiredInTheBackupAreNotRestored(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		require.NoError(c.t, c.kv.Raw().PutTTL(c.ctx, []byte("short"), nil, 5*time.Second))
+		c.mustBackUp()
+		time.Sleep(6 * time.Second)
+		want := c.content()
+		c.deleteAll()
+		_, err := c.job.Restore(c.ctx)
+		require.NoError(c.t, err)
+		assert.Equal(c.t, want, c.content())
+	})
+}
+
+func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		m := c.mustBackUp()
+		_, err := c.job.Backup(c.ctx)
+		assert.ErrorContains(c.t, err, "holds a complete backup")
+		c.assertRestoreIsRefused("not empty")
+		c.deleteAll()
+
+		other, err := os.ReadFile(filepath.Join(c.job.Dir, m.Files[0].Name))
+		require.NoError(c.t, err)
+		for _, name := range []string{"backup.json", m.Files[1].Name, m.Files[len(m.Files)-1].Name} {
+			path := filepath.Join(c.job.Dir, name)
+			good, err := os.ReadFile(path)
+			require.NoError(c.t, err)
+			flipped := bytes.Clone(good)
+			flipped[len(good)/2] ^= 1
+			for _, bad := range [][]byte{flipped, good[:len(good)-2], nil, other} {
+				require.NoError(c.t, os.WriteFile(path, bad, 0o600))
+				c.assertRestoreIsRefused(backup.ErrDamaged.Error())
+			}
+			require.NoError(c.t, os.Remove(path))
+			c.assertRestoreIsRefused(name)
+			require.NoError(c.t, os.WriteFile(path, good, 0o600))
+		}
+
+		for _, cf := range rawCFs {
+			require.NoError(c.t, c.kv.Raw().CF(cf).Put(c.ctx, []byte("x"), nil))
+			c.assertRestoreIsRefused("not empty")
+			c.deleteAll()
+		}
+		c.setAll([]client.Pair{{Key: []byte("x")}})
+		c.assertRestoreIsRefused("not empty")
+	})
+}

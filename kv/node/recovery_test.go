@@ -1,0 +1,372 @@
+// The loss of a majority, on whole nodes: five stores lose three while regions split, merge and move. The recovery is interrupted,
+// and stores lose power during it.
+//
+//	make recovery RUNS=100
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog/segment"
+	"tinykv/kv/raw"
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/raft"
+	"tinykv/scheduler/balance"
+	schedulerclient "tinykv/scheduler/client"
+	"tinykv/scheduler/httpapi"
+)
+
+var lossRegions = flag.Int("regions", 10, "number of regions in TestLossOfAMajority")
+
+// forGood is longer than any run.
+const forGood = 24 * time.Hour
+
+func TestLossOfAMajority(t *testing.T) {
+	cases := []string{
+		"ALL ITS DATA IS LOST", "which is behind", "An earlier run was interrupted", "which was removed from the cluster",
+		"saved a write that was only in a log", "survivors disagree about a range", "a survivor has a split or merge that is not applied",
+		"a frozen source survives", "a learner survives",
+	}
+	happened := map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			log := inVirtualTime(t, seed, func(c *virtualCluster) { newLoss(c).run() })
+			for _, what := range cases {
+				happened[what] += min(1, strings.Count(log, what))
+			}
+		})
+		if !passed {
+			t.Fatalf("seed %d failed. It chooses the faults, but not the order of goroutines, so repeat it:\n"+
+				"    go test ./kv/node -run '^TestLossOfAMajority$' -regions %d -seed %[1]d -runs 1 -count 20 -failfast", seed, *lossRegions)
+		}
+	}
+	t.Logf("of %d runs: %v", *runs, happened)
+	for _, what := range cases {
+		assert.False(t, *runs >= coverageRuns && happened[what] == 0, "no run has reached %q", what)
+	}
+}
+
+// loss is one run. Each key has one writer, which puts the values 1, 2, 3 ...
+type loss struct {
+	*simulation
+	random *rand.Rand
+	kv     *client.Client
+	keys   []string
+
+	mu    sync.Mutex     // guards all below
+	sent  map[rawPut]int // number of requests
+	acked map[rawPut]bool
+	last  map[string]int // by key: the last value that was sent
+}
+
+type rawPut struct {
+	key   string
+	value int
+}
+
+func parsePut(key, value []byte) rawPut {
+	n, _ := strconv.Atoi(string(value))
+	return rawPut{string(key), n}
+}
+
+func newLoss(c *virtualCluster) *loss {
+	l := &loss{simulation: &simulation{virtualCluster: c}, random: c.newRandom(), sent: map[rawPut]int{}, acked: map[rawPut]bool{}, last: map[string]int{}}
+	for i := range 2 * *lossRegions {
+		l.keys = append(l.keys, fmt.Sprintf("k%03d", i))
+	}
+	return l
+}
+
+func (l *loss) run() {
+	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, extras, 0.3)}
+	l.start(5, cfg, balance.Options{})
+	l.kv, _ = l.connect("10.0.2.1", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.countPuts)}})
+	l.split()
+	failed := l.loseThreeStores()
+
+	var survived map[string]int
+	var once sync.Once
+	l.recover(failed, func() { once.Do(func() { survived = l.survivingWrites() }) })
+	l.checkData(survived)
+
+	l.addMachine(6, cfg)
+	l.awaitConvergence()
+	for _, m := range failed {
+		n, err := startOnce(m)
+		require.ErrorIs(l.t, err, schedulerclient.ErrTombstone, "the start of a failed store: %v", n)
+	}
+}
+
+// startOnce starts a store from a copy of a machine's disk, with the old addresses but without the faults of its network.
+func startOnce(m *machine) (*Node, error) {
+	ctx, cancel := context.WithTimeout(m.c.ctx, time.Minute)
+	defer cancel()
+	cfg, sockets := m.cfg, m.c.network.newSockets("10.0.1.99")
+	defer sockets.closeAll()
+	listen := func(network, addr string) (net.Listener, error) {
+		return sockets.listen(network, strings.Replace(addr, m.ip, "10.0.1.99", 1))
+	}
+	cfg.Logger = m.c.log
+	cfg.system = system{fs: m.syncedDisk(), listen: listen, dial: sockets.dialOptions()}
+	return Start(ctx, cfg)
+}
+
+func (m *machine) syncedDisk() *vfs.MemFS {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.disk.CrashClone(vfs.CrashCloneCfg{})
+}
+
+func (l *loss) countPuts(
+	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	err := send(ctx, method, req, res, conn, opts...)
+	if r, ok := req.(*kvrpcpb.RawPutRequest); ok {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sent[parsePut(r.GetKey(), r.GetValue())]++
+	}
+	return err
+}
+
+// split creates the regions, and spreads them over the stores.
+func (l *loss) split() {
+	var starts [][]byte
+	for i := 2; i < len(l.keys); i += 2 {
+		starts = append(starts, []byte(l.keys[i]))
+	}
+	created, _, err := l.kv.Scheduler().SplitRegions(l.ctx, starts)
+	require.NoError(l.t, err)
+	time.Sleep(time.Second)
+	require.NoError(l.t, l.kv.Scheduler().ScatterRegions(l.ctx, created))
+	time.Sleep(2 * time.Second)
+	require.Len(l.t, l.regions(), *lossRegions)
+}
+
+// loseThreeStores writes and changes regions until three stores have failed, and returns their machines. One of them may only be
+// cut off: it reaches the other stores again after the recovery.
+func (l *loss) loseThreeStores() []*machine {
+	l.network.mu.Lock()
+	l.network.maxDelay = oneOf(l.random, time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)
+	l.network.mu.Unlock()
+	ctx, cancel := context.WithCancel(l.ctx)
+	var actors sync.WaitGroup
+	for _, key := range l.keys {
+		random := l.newRandom()
+		actors.Go(func() {
+			for value := 1; every(ctx, randomTime(random, 2*time.Second)); value++ {
+				err := l.kv.Raw().Put(ctx, []byte(key), fmt.Append(nil, value))
+				l.mu.Lock()
+				l.last[key], l.acked[rawPut{key, value}] = value, err == nil
+				l.mu.Unlock()
+			}
+		})
+	}
+	actions := maps.Clone(changeKinds)
+	actions["split"] = func(n *nemesis, _ *machine, _ time.Duration) {
+		key := []byte(oneOf(n.random, l.keys...))
+		actors.Go(func() { _, _, _ = l.kv.Scheduler().SplitRegions(ctx, [][]byte{key}) })
+	}
+	changes := newNemesis(l.simulation, []string{"split", "merge", "merge", "move", "transfer"})
+	changes.kv = l.kv
+	changing := make(chan struct{})
+	go func() {
+		defer close(changing)
+		for every(ctx, randomTime(changes.random, 4*time.Second/time.Duration(*lossRegions))) {
+			actions[oneOf(changes.random, changes.kinds...)](changes, oneOf(changes.random, l.machines...), 0)
+		}
+	}()
+
+	machines := slices.Clone(l.machines)
+	l.random.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	time.Sleep(time.Second + randomTime(l.random, 2*time.Second))
+	if lag := oneOf(l.random, 0, 0, time.Second, 4*time.Second); lag > 0 { // a survivor falls behind
+		for _, m := range machines[:3] {
+			l.network.cut(m.ip, machines[3].ip, forGood)
+		}
+		time.Sleep(lag)
+	}
+	for i, m := range machines[:3] {
+		if i == 0 && l.random.IntN(3) == 0 {
+			l.network.isolate(m.ip, 45*time.Second)
+			l.network.cut(m.ip, schedulerIP, forGood)
+			l.network.cut(m.ip, "10.0.3.1", forGood)
+		} else {
+			m.takeDown(forGood, (*process).losePower)
+		}
+		time.Sleep(oneOf(l.random, 0, 0, randomTime(l.random, time.Second)))
+	}
+	time.Sleep(time.Second)
+	cancel()
+	<-changing
+	actors.Wait()
+	l.machines = machines[3:]
+	return machines[:3]
+}
+
+// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a power failure.
+func (l *loss) recover(failed []*machine, beforeStop func()) {
+	var ids []uint64
+	for _, m := range failed {
+		ids = append(ids, m.id())
+	}
+	kv, sockets := l.connect("10.0.3.1", client.Options{})
+	network := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+		return sockets.dial(l.ctx, addr)
+	}}
+	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
+	var err error
+	for range 20 {
+		ctx, interrupt := context.WithCancel(l.ctx)
+		var out bytes.Buffer
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Out: &out, Confirm: func() error { return nil }}
+		r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
+			if req.URL.Host == schedulerAddr {
+				w := httptest.NewRecorder()
+				httpapi.New(l.currentScheduler(), nil).ServeHTTP(w, req)
+				return w.Result(), nil
+			}
+			if req.Method == http.MethodPost {
+				beforeStop()
+			}
+			if req.Method == http.MethodPost && faultsLeft > 0 && l.random.IntN(3) == 0 {
+				if faultsLeft--; l.random.IntN(2) == 0 {
+					defer interrupt()
+				} else {
+					at := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
+					faults.losePowerDuringIO(l.machines[at], 2*time.Second)
+				}
+			}
+			return network.RoundTrip(req)
+		})
+		err = r.RemoveFailedStores(ctx, ids)
+		interrupt()
+		l.log.Info("recovery ended", "err", err, "output", out.String())
+		if err == nil {
+			break
+		}
+		time.Sleep(time.Second)
+	}
+	require.NoError(l.t, err)
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
+
+// survivingWrites returns the greatest value of each key that a survivor has: in its data, or in its log and acknowledged. It knows
+// nothing about regions.
+func (l *loss) survivingWrites() map[string]int {
+	inData, inLog := map[string]int{}, map[string]int{}
+	var regions []region.Region
+	for _, m := range l.machines {
+		s := m.store()
+		data, err := s.membership.data.Snapshot()
+		require.NoError(l.t, err)
+		pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
+		require.NoError(l.t, err)
+		require.NoError(l.t, data.Close())
+		for _, pair := range pairs {
+			p := parsePut(pair.Key, pair.Value)
+			inData[p.key] = max(inData[p.key], p.value)
+		}
+		log, err := segment.Open("/data/raft", segment.Options{FS: m.syncedDisk()})
+		require.NoError(l.t, err)
+		for _, v := range s.Views() {
+			state, _, _ := log.State(v.Region.ID)
+			for i := state.Truncated.Index + 1; i <= state.Last.Index; i++ {
+				entries, err := log.Entries(v.Region.ID, i, i+1, math.MaxUint64)
+				require.NoError(l.t, err)
+				l.noteEntry(&entries[0], v.Applied.Index, inLog)
+			}
+			if slices.Contains(v.Learners, v.Peer.ID) {
+				l.log.Info("a learner survives")
+			}
+			if len(v.Region.Peers) > 0 && slices.ContainsFunc(regions, func(r region.Region) bool {
+				return r.Range.Overlaps(v.Region.Range) && !r.Range.Equal(v.Region.Range)
+			}) {
+				l.log.Info("survivors disagree about a range")
+			}
+			if len(v.Region.Peers) > 0 {
+				regions = append(regions, v.Region)
+			}
+		}
+		require.NoError(l.t, log.Close())
+	}
+	for key, value := range inLog {
+		if value > inData[key] {
+			inData[key] = value
+			l.log.Info("saved a write that was only in a log", "key", key, "value", value)
+		}
+	}
+	return inData
+}
+
+// noteEntry adds the acknowledged puts of an entry to greatest, unless it is applied: their region may have left the store since. A put
+// that was sent twice doesn't count: this entry may be the request that failed.
+func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int) {
+	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
+		return
+	}
+	c, err := command.Decode(e.Data)
+	require.NoError(l.t, err)
+	switch c := c.(type) {
+	case command.Write:
+		for op := range c.Batch.Ops() {
+			if p := parsePut(op.Key, bytes.TrimRight(op.Value, "\x00")); e.Index > applied && l.acked[p] && l.sent[p] == 1 {
+				greatest[p.key] = max(greatest[p.key], p.value)
+			}
+		}
+	case command.Split, command.PrepareMerge, command.CommitMerge:
+		if _, prepares := c.(command.PrepareMerge); prepares && e.Index == applied {
+			l.log.Info("a frozen source survives")
+		} else if e.Index > applied {
+			l.log.Info("a survivor has a split or merge that is not applied")
+		}
+	}
+}
+
+// checkData checks that each key has at least the value that has survived, and can be written. The client has the old regions in
+// its cache.
+func (l *loss) checkData(survived map[string]int) {
+	ctx, cancel := context.WithTimeout(l.ctx, settleLimit)
+	defer cancel()
+	var checks sync.WaitGroup
+	for _, key := range l.keys {
+		checks.Go(func() {
+			value, _, err := l.kv.Raw().Get(ctx, []byte(key))
+			assert.NoError(l.t, err)
+			got := parsePut(nil, value).value
+			assert.GreaterOrEqual(l.t, got, survived[key], "key %s has lost a write that a survivor had", key)
+			assert.LessOrEqual(l.t, got, l.last[key], "key %s", key)
+			assert.NoError(l.t, l.kv.Run(ctx, func(t *client.Txn) error { return t.Set([]byte(key), value) }))
+		})
+	}
+	checks.Wait()
+}

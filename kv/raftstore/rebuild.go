@@ -1,0 +1,263 @@
+// One store's part in the recovery from the loss of a majority (package recovery): it inspects and changes its disks while it doesn't run.
+//
+// A follower often has acknowledged writes at the end of its log, without knowing that they are committed. So Rebuild
+// applies more than Raft would. It only raises commit indexes, and the store's own code applies the entries (replay.go).
+
+package raftstore
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/recovery"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// tailBytes bounds the entries of a log that are in memory at once.
+const tailBytes = 4 << 20
+
+// Inspect applies the committed entries of a store that is not open, and returns its replicas. It does only what the store would do
+// after a restart. Of the options, only the ids, Log, Data and Snapshots count.
+func Inspect(disks Options) (replicas []recovery.Replica, err error) {
+	peers, err := applyLogs(disks, nil)
+	for _, p := range peers {
+		replicas = append(replicas, recovery.Replica{
+			Peer: p.Peer, Region: p.Region, Conf: p.ConfState, Last: p.log.Last,
+			Changing: p.Merging != nil || p.rangeChange > 0 || p.confChange,
+		})
+	}
+	return replicas, err
+}
+
+// Rebuild carries out the store's part of a plan, durably. The options are those of Inspect.
+func Rebuild(disks Options, plan recovery.Plan) error {
+	own := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(r recovery.NewRegion) bool { return r.StoreID != disks.StoreID })
+	if err := completeSources(disks, own); err != nil {
+		return err
+	}
+	start := replica.InitialPosition
+	var logs raftlog.Batch
+	stay := map[uint64]bool{}
+	for _, r := range own {
+		logs.Create(r.ID, start, raft.HardState{Term: start.Term, Commit: start.Index})
+		stay[r.ID] = true
+	}
+	for _, id := range plan.Keep {
+		stay[id] = true
+	}
+	if err := disks.Log.Write(&logs, engine.Synced); err != nil {
+		return err
+	}
+	peers, err := readPeers(disks)
+	if err != nil {
+		return err
+	}
+	for _, p := range peers {
+		if !stay[p.Region.ID] {
+			if err := disks.Data.Write(tombstoneBatch(p.Record, own), engine.Buffered); err != nil {
+				return err
+			}
+		}
+	}
+	for _, r := range own {
+		if err := disks.Data.Write(recordsBatch(r, plan.Version), engine.Buffered); err != nil {
+			return err
+		}
+	}
+	return disks.Data.Write(new(engine.Batch), engine.Synced)
+}
+
+// completeSources applies the whole logs of the replicas from which new regions get their data. If a new region has a log already,
+// an interrupted Rebuild has done that, and has left the store in a state that can't be replayed.
+func completeSources(disks Options, own []recovery.NewRegion) error {
+	sources := map[uint64]bool{}
+	for _, r := range own {
+		if _, begun, err := disks.Log.State(r.ID); begun || err != nil {
+			return err
+		}
+		sources[r.From] = true
+	}
+	if len(sources) == 0 {
+		return nil
+	}
+	_, err := applyLogs(disks, sources)
+	return err
+}
+
+// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes those of its keys that no new region of the store takes
+// over. The store removes the log when it runs again.
+func tombstoneBatch(rec replica.Record, own []recovery.NewRegion) *engine.Batch {
+	b := new(engine.Batch)
+	rec.Tombstone = true
+	replica.PutRecord(b, &rec)
+	deleteKeys := func(keys region.Range) {
+		for _, cf := range engine.ClientCFs {
+			b.DeleteRange(cf, keys.Start, keys.End)
+		}
+	}
+	rest := rec.Region.Range
+	for _, r := range own {
+		if !r.Range.Overlaps(rest) {
+			continue
+		}
+		if bytes.Compare(rest.Start, r.Range.Start) < 0 {
+			deleteKeys(region.Range{Start: rest.Start, End: r.Range.Start})
+		}
+		if rest.Start = r.Range.End; len(rest.Start) == 0 || rest.IsEmpty() {
+			return b
+		}
+	}
+	deleteKeys(rest)
+	return b
+}
+
+// recordsBatch returns the batch with the records of a new region.
+func recordsBatch(r recovery.NewRegion, version uint64) *engine.Batch {
+	peer := region.Peer{ID: r.ID, StoreID: r.StoreID}
+	b := new(engine.Batch)
+	replica.PutRecord(b, &replica.Record{
+		Peer: peer, ConfState: raft.ConfState{Voters: []uint64{peer.ID}},
+		Region: region.Region{ID: r.ID, Range: r.Range, Epoch: region.Epoch{ConfVer: 1, Version: version}, Peers: []region.Peer{peer}},
+	})
+	replica.PutApplied(b, r.ID, replica.InitialPosition)
+	return b
+}
+
+// applyLogs applies the committed entries of all peers, and also the other entries of the sources, and returns the peers. That takes
+// several rounds, because the target of a merge waits for its source.
+func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
+	var before map[uint64]uint64
+	for {
+		if err := replay(disks); err != nil {
+			return nil, err
+		}
+		peers, err := readPeers(disks)
+		if err != nil {
+			return nil, err
+		}
+		var commits raftlog.Batch
+		reached := map[uint64]uint64{}
+		for _, p := range peers {
+			reached[p.Region.ID] = p.applied
+			if len(p.ConfState.Voters) == 1 { // it elects itself in each round, which adds an entry
+				reached[p.Region.ID] = p.Region.Epoch.Version
+			}
+			if hard, to := p.log.Hard, p.commitIndex(); sources[p.Region.ID] && to > max(hard.Commit, p.applied) {
+				hard.Commit = to
+				commits.SetHard(p.Region.ID, hard)
+			}
+		}
+		if commits.Len() == 0 && maps.Equal(reached, before) {
+			return peers, nil
+		}
+		if err := disks.Log.Write(&commits, engine.Synced); err != nil {
+			return nil, err
+		}
+		before = reached
+	}
+}
+
+// storedPeer is what the disks have of a replica with data.
+type storedPeer struct {
+	replica.Record
+	log     raftlog.State
+	applied uint64
+
+	// These describe the entries after the applied one.
+	rangeChange  uint64       // index of the first entry of a split or a merge; 0 if there is none
+	changeEpoch  region.Epoch // the only epoch at which that entry has an effect
+	confChange   bool         // there is a membership change
+}
+
+// commitIndex returns up to which index the peer applies its log next, if its data goes into a new region.
+//
+// It stops before a split or a merge that would take effect, since the plan has decided about the ranges. That loses no data: later
+// writes at the old version have no effect, and a write at the new version would have come with a commit index that covers the change.
+func (p *storedPeer) commitIndex() uint64 {
+	switch {
+	case p.rangeChange == 0:
+		return p.log.Last.Index
+	case p.rangeChange == p.applied+1 && p.changeEpoch != p.Region.Epoch:
+		return p.rangeChange // it has no effect, and later writes have
+	}
+	return p.rangeChange - 1
+}
+
+// readPeers returns the peers with data, in the order of their region ids.
+func readPeers(disks Options) (peers []storedPeer, err error) {
+	data, err := disks.Data.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer data.Close()
+	ids, err := replica.RecordedRegions(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		var p storedPeer
+		if p.Record, _, err = replica.ReadRecord(data, id); err == nil && !p.Tombstone {
+			err = p.readLog(disks.Log, data)
+			peers = append(peers, p)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("region %d: %w", id, err)
+		}
+	}
+	return peers, nil
+}
+
+func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
+	applied, _, err := replica.ReadApplied(data, p.Region.ID)
+	if err != nil {
+		return err
+	}
+	p.applied = applied.Index
+	if p.log, _, err = log.State(p.Region.ID); err != nil {
+		return err
+	}
+	for next := p.applied + 1; next <= p.log.Last.Index; {
+		entries, err := log.Entries(p.Region.ID, next, p.log.Last.Index+1, tailBytes)
+		if err != nil {
+			return err
+		}
+		for i := range entries {
+			if err := p.note(&entries[i]); err != nil {
+				return err
+			}
+		}
+		next += uint64(len(entries))
+	}
+	return nil
+}
+
+// note records an entry that is not applied.
+func (p *storedPeer) note(e *raft.Entry) error {
+	p.confChange = p.confChange || e.Type == raft.EntryConfChange
+	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
+		return nil
+	}
+	c, err := command.Decode(e.Data)
+	var epoch region.Epoch
+	switch c := c.(type) {
+	case command.Split:
+		epoch = c.Epoch
+	case command.PrepareMerge:
+		epoch = c.Epoch
+	case command.CommitMerge:
+		epoch = c.Epoch
+	default:
+		return err
+	}
+	if p.rangeChange == 0 {
+		p.rangeChange, p.changeEpoch = e.Index, epoch
+	}
+	return nil
+}

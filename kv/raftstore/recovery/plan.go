@@ -1,0 +1,135 @@
+// The plan: a pure function of the surviving replicas.
+
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// versionMargin lifts the version of new regions above those that only failed stores and their clients have seen.
+const versionMargin = 1 << 16
+
+// Replica is a surviving replica that has data. The replicas of one store don't overlap.
+type Replica struct {
+	Peer   region.Peer
+	Region region.Region // as applied
+	Conf   raft.ConfState
+	Last   raftlog.Position // of its log
+	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership change that is not applied.
+	Changing bool
+}
+
+// Plan divides all keys among the regions that stay and the new ones.
+type Plan struct {
+	Keep    []uint64    // ids of the regions that stay as they are, in the order of their keys
+	Rebuild []NewRegion // in the order of their keys
+	Version uint64      // of the new regions
+}
+
+// NewRegion is a region that the recovery creates, with one replica.
+type NewRegion struct {
+	ID      uint64 // of the region and of its peer. NewPlan leaves it to the caller.
+	Range   region.Range
+	StoreID uint64
+	From    uint64 // the region whose replica on that store has the data; 0 if no replica has survived, and the region is empty
+	Behind  bool   // the scheduler knows that the region has changed since that replica last heard of it
+}
+
+// NewPlan returns the plan for the replicas of all surviving stores, of which there is at least one. known are the regions as the
+// scheduler knows them; they may be outdated or missing. The order of the replicas doesn't matter.
+func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
+	var plan Plan
+	byRegion := map[uint64][]*Replica{}
+	for i := range replicas {
+		r := &replicas[i]
+		byRegion[r.Region.ID] = append(byRegion[r.Region.ID], r)
+		plan.Version = max(plan.Version, r.Region.Epoch.Version)
+	}
+	for _, r := range known {
+		plan.Version = max(plan.Version, r.Epoch.Version)
+	}
+	plan.Version += versionMargin
+	for i, p := range bestCopies(replicas) {
+		switch best := p.best; {
+		case best == nil:
+			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: stores[i%len(stores)]})
+		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]):
+			plan.Keep = append(plan.Keep, best.Region.ID)
+		default:
+			behind := slices.ContainsFunc(known, func(r region.Region) bool {
+				return r.Range.Overlaps(p.keys) && (r.Epoch.Version > best.Region.Epoch.Version ||
+					r.ID == best.Region.ID && r.Epoch.ConfVer > best.Region.Epoch.ConfVer)
+			})
+			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: best.Peer.StoreID, From: best.Region.ID, Behind: behind})
+		}
+	}
+	return plan
+}
+
+// piece is a range of keys with their most advanced replica, or nil.
+type piece struct {
+	keys region.Range
+	best *Replica
+}
+
+// bestCopies divides all keys into as few pieces as possible, in the order of the keys.
+func bestCopies(replicas []Replica) (pieces []piece) {
+	starts := [][]byte{nil}
+	for i := range replicas {
+		starts = append(starts, replicas[i].Region.Range.Start, replicas[i].Region.Range.End)
+	}
+	slices.SortFunc(starts, bytes.Compare)
+	starts = slices.CompactFunc(starts, bytes.Equal)
+	best := make([]*Replica, len(starts))
+	for i := range replicas {
+		r := &replicas[i]
+		at, _ := slices.BinarySearchFunc(starts, r.Region.Range.Start, bytes.Compare)
+		for ; at < len(starts) && r.Region.Range.Contains(starts[at]); at++ {
+			if best[at] == nil || compare(r, best[at]) > 0 {
+				best[at] = r
+			}
+		}
+	}
+	for at, start := range starts {
+		if at > 0 && best[at] == best[at-1] {
+			continue
+		}
+		if at > 0 {
+			pieces[len(pieces)-1].keys.End = start
+		}
+		pieces = append(pieces, piece{region.Range{Start: start}, best[at]})
+	}
+	return pieces
+}
+
+// compare orders two replicas of a key: the more advanced one is greater (invariant 1).
+func compare(a, b *Replica) int {
+	return cmp.Or(
+		cmp.Compare(a.Region.Epoch.Version, b.Region.Epoch.Version),
+		cmp.Compare(a.Last.Term, b.Last.Term),
+		cmp.Compare(a.Last.Index, b.Last.Index),
+		cmp.Compare(b.Peer.StoreID, a.Peer.StoreID),
+	)
+}
+
+// intact reports whether a region can go on with these replicas: they have one range, none is changing, and a majority has the newest
+// configuration. Then the failed stores can't have committed a later change, because a survivor would have it in its log.
+func intact(replicas []*Replica) bool {
+	newest := slices.MaxFunc(replicas, func(a, b *Replica) int { return cmp.Compare(a.Region.Epoch.ConfVer, b.Region.Epoch.ConfVer) })
+	votes := 0
+	for _, r := range replicas {
+		if r.Changing || r.Region.Epoch.Version != newest.Region.Epoch.Version || len(r.Conf.VotersOutgoing) > 0 {
+			return false
+		}
+		if r.Region.Epoch == newest.Region.Epoch && slices.Contains(r.Conf.Voters, r.Peer.ID) {
+			votes++
+		}
+	}
+	return votes > len(newest.Conf.Voters)/2
+}

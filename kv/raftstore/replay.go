@@ -1,0 +1,51 @@
+// Replay: the loop without a network and without time, for the recovery from the loss of a majority.
+
+package raftstore
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/transport"
+)
+
+// replay does what a store does by itself after a restart: it installs the snapshots that it has accepted, and applies the entries
+// that it knows to be committed. It returns when nothing is left to do and the data is durable.
+func replay(disks Options) (err error) {
+	o := Options{
+		ClusterID: disks.ClusterID, StoreID: disks.StoreID, Log: disks.Log, Data: disks.Data, Snapshots: disks.Snapshots,
+		Clock: func() time.Duration { return 0 }, Failed: func(cause error) { err = cause },
+	}.withDefaults()
+	c, err := store.Open(store.Config{
+		ClusterID: o.ClusterID, StoreID: o.StoreID, Log: o.Log, Data: o.Data, Raft: o.Raft, Rand: rand.New(rand.NewPCG(o.Seed, 0)),
+	})
+	if err != nil {
+		return err
+	}
+	l := newLoop(newRaftStore(o), c)
+	l.transport = noNetwork{}
+	defer l.background.stop()
+	for busy := true; busy && !l.ended; l.background.jobs.Wait() {
+		l.pending = l.queue.take(nil)
+		hadEvents := len(l.pending) > 0
+		l.handleEvents()
+		busy = l.turn() || hadEvents
+	}
+	if err != nil {
+		return err
+	}
+	return l.syncData()
+}
+
+// noNetwork is a Transport that loses everything.
+type noNetwork struct{}
+
+func (noNetwork) Send([]replica.Message) {}
+
+func (noNetwork) SendSnapshot(context.Context, uint64, transport.Source) error {
+	return errors.New("no network")
+}

@@ -1,0 +1,60 @@
+// The loss of a majority of real processes, and the command that a person types then.
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the scheduler waits for 20 s of silence: run make recovery")
+	}
+	c := newCluster(t, slowTicks)
+	kv, first := connect(t, c.SchedulerAddr()), leader(t, c)
+	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("1")))
+	followers := slices.DeleteFunc(c.Stores(), func(id uint64) bool { return id == first })
+	remove := func(ids string, more ...string) []string {
+		return append([]string{"remove-failed-stores", ids, "--scheduler", c.SchedulerAddr()}, more...)
+	}
+	both := fmt.Sprint(first, ",", followers[0])
+
+	require.NoError(t, c.Kill(followers[0]))
+	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
+	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2"))) // the survivor has it, and may not know that it is committed
+	require.NoError(t, c.Kill(first))
+	assertRefused(t, fmt.Sprintf("store %d does not answer", followers[0]), remove(fmt.Sprint(first), "--yes")...)
+	assertRefused(t, "there is no store 99", remove(both+",99", "--yes")...)
+
+	question := newRootCommand()
+	var shown strings.Builder
+	question.SetArgs(remove(both))
+	question.SetIn(strings.NewReader("no\n"))
+	question.SetOut(&shown)
+	require.ErrorContains(t, question.Execute(), "nothing was changed")
+	assert.Contains(t, shown.String(), fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
+
+	p := run(t, loggingOutput(t), remove(both, "--yes")...)
+	require.Zero(t, awaitExit(t, p), p.Log())
+	t.Log(p.Log())
+	value, _, err := kv.Get(step(t), []byte("a"))
+	require.NoError(t, err)
+	assert.Equal(t, "2", string(value))
+	assert.ErrorContains(t, c.Restart(step(t), first), "removed")
+
+	for range 2 {
+		_, err := c.AddStore(step(t))
+		require.NoError(t, err)
+	}
+	require.NoError(t, c.AwaitReplicas(step(t)))
+	require.NoError(t, c.Kill(followers[1]))
+	value, _, err = kv.Get(step(t), []byte("a"))
+	require.NoError(t, err)
+	assert.Equal(t, "2", string(value))
+}

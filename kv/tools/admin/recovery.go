@@ -1,0 +1,339 @@
+// The removal of failed stores that had the majority of some regions: the steps of package recovery, for all stores.
+//
+//	ask ──► tombstones ──► stop all ──► plan ──► all save the plan ──► all apply it and resume ──► wait for the leaders
+//
+// The stores keep all progress. A run that finds a saved plan finishes that one, because a store may have applied it.
+
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"tinykv/kv/raftstore/recovery"
+	"tinykv/kv/region"
+	"tinykv/kv/sys/security"
+	scheduler "tinykv/scheduler/client"
+)
+
+// recoveryStepLimit bounds one step of one store. The longest ones apply the end of all its logs.
+const recoveryStepLimit = 10 * time.Minute
+
+// RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that path.
+type RecoveryState struct {
+	ClusterID, StoreID uint64
+	Stop               uint64 // identifies this stop of the store; 0 while it runs
+	Replicas           []recovery.Replica
+	Plan               *RecoveryPlan
+}
+
+// RecoveryPlan is a plan, and the states of the stores for which it was made.
+type RecoveryPlan struct {
+	recovery.Plan
+	Stops map[uint64]uint64 // RecoveryState.Stop by store
+}
+
+// Recovery removes failed stores from a cluster.
+type Recovery struct {
+	Scheduler *scheduler.Client
+	TLS       *security.TLS     // nil: plain connections
+	Transport http.RoundTripper // nil: that of TLS
+	Out       io.Writer         // for the plan and the progress
+	// Confirm is called after the plan is shown, and before anything changes. Its error ends the recovery.
+	Confirm func() error
+}
+
+// RemoveFailedStores removes stores for good, and rebuilds the regions that can't go on without them. All other stores must run. It
+// returns when regions with a leader cover all keys. After an error or an interruption, call it again.
+func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error {
+	states, err := r.survey(ctx, failed)
+	if err != nil {
+		return err
+	}
+	saved := savedPlan(states)
+	if saved != nil {
+		fmt.Fprintln(r.Out, "An earlier run was interrupted. This is its plan.")
+		r.show(saved.Plan)
+	} else if _, err := r.plan(ctx, states); err != nil {
+		return err
+	}
+	fmt.Fprintf(r.Out, "Stores %v can never return. Stores %v restart, and serve nothing meanwhile.\n", failed, slices.Sorted(maps.Keys(states)))
+	if err := r.Confirm(); err != nil {
+		return err
+	}
+	if err := r.run(ctx, failed, states, saved); err != nil {
+		return fmt.Errorf("%w; stores may be stopped until you run this command again", err)
+	}
+	return nil
+}
+
+func (r Recovery) run(ctx context.Context, failed []uint64, states map[uint64]RecoveryState, saved *RecoveryPlan) error {
+	for _, id := range failed {
+		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
+		err := step(ctx, func(ctx context.Context) error {
+			return r.callScheduler(ctx, fmt.Sprintf("/store/%d/state?state=Tombstone&force", id))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if saved != nil {
+		if err := r.finish(ctx, saved); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(failed, func(id uint64) bool { return saved.Stops[id] != 0 }) {
+			return r.awaitLeaders(ctx, failed)
+		}
+		fmt.Fprintln(r.Out, "A store of that plan has failed since, so another plan follows.")
+	}
+	stop, err := r.Scheduler.AllocID(ctx)
+	if err != nil {
+		return err
+	}
+	plan := &RecoveryPlan{Stops: map[uint64]uint64{}}
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		fmt.Fprintf(r.Out, "stopping store %d\n", id)
+		states[id], err = r.drive(ctx, id, "stop", RecoveryState{Stop: stop}, func(s RecoveryState) bool { return s.Stop != 0 })
+		if err != nil {
+			return err
+		}
+		plan.Stops[id] = states[id].Stop
+	}
+	if savedPlan(states) != nil {
+		return errors.New("another removal of failed stores is running")
+	}
+	fmt.Fprintln(r.Out, "The stores have stopped. This is the final plan.")
+	if plan.Plan, err = r.plan(ctx, states); err != nil {
+		return err
+	}
+	for i := range plan.Rebuild {
+		if plan.Rebuild[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.finish(ctx, plan); err != nil {
+		return err
+	}
+	return r.awaitLeaders(ctx, failed)
+}
+
+// survey returns the states of all stores except the failed ones. It is an error if one of them doesn't answer, or a failed one does.
+func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]RecoveryState, error) {
+	stores, err := r.Scheduler.AllStores(ctx)
+	if err != nil {
+		return nil, err
+	}
+	states, listed := map[uint64]RecoveryState{}, map[uint64]bool{}
+	for _, s := range stores {
+		id := s.Store.ID
+		if listed[id] = true; s.Store.State == scheduler.Tombstone {
+			continue
+		}
+		isFailed := slices.Contains(failed, id)
+		state, err := r.state(ctx, id)
+		if !isFailed && err != nil { // an interrupted run may have made it restart
+			limit, cancel := context.WithTimeout(ctx, callLimit)
+			err = retry(limit, func() (err error) { state, err = r.state(limit, id); return err })
+			cancel()
+		}
+		switch {
+		case errors.Is(err, errNotFound):
+			return nil, fmt.Errorf("store %d is a standalone store, which has no replicas: use kv restore", id)
+		case isFailed && err == nil:
+			return nil, fmt.Errorf("store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
+		case !isFailed && err != nil:
+			return nil, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
+		case !isFailed:
+			states[id] = state
+		}
+	}
+	if len(states) == 0 {
+		return nil, errors.New("no store is left: start a new cluster, and use kv restore")
+	}
+	for _, state := range states { // a scheduler that has lost its data doesn't list the failed stores
+		for _, replica := range state.Replicas {
+			for _, p := range replica.Region.Peers {
+				if !listed[p.StoreID] && !slices.Contains(failed, p.StoreID) {
+					return nil, fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, or add it to the failed stores", p.StoreID)
+				}
+				listed[p.StoreID] = true
+			}
+		}
+	}
+	if at := slices.IndexFunc(failed, func(id uint64) bool { return !listed[id] }); at >= 0 {
+		return nil, fmt.Errorf("there is no store %d: see kv shell stores", failed[at])
+	}
+	return states, nil
+}
+
+func savedPlan(states map[uint64]RecoveryState) *RecoveryPlan {
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		if plan := states[id].Plan; plan != nil {
+			return plan
+		}
+	}
+	return nil
+}
+
+// plan makes a plan and shows it.
+func (r Recovery) plan(ctx context.Context, states map[uint64]RecoveryState) (recovery.Plan, error) {
+	infos, err := r.Scheduler.AllRegions(ctx)
+	if err != nil {
+		return recovery.Plan{}, err
+	}
+	var known []region.Region
+	for _, info := range infos {
+		known = append(known, info.Region)
+	}
+	var replicas []recovery.Replica
+	for _, state := range states {
+		replicas = append(replicas, state.Replicas...)
+	}
+	plan := recovery.NewPlan(slices.Sorted(maps.Keys(states)), replicas, known)
+	r.show(plan)
+	return plan, nil
+}
+
+func (r Recovery) show(plan recovery.Plan) {
+	empty := 0
+	for _, n := range plan.Rebuild {
+		switch {
+		case n.From == 0:
+			empty++
+			fmt.Fprintf(r.Out, "  %v: no replica is left: ALL ITS DATA IS LOST\n", n.Range)
+		case n.Behind:
+			fmt.Fprintf(r.Out, "  %v: from region %d on store %d, which is behind: later writes are lost\n", n.Range, n.From, n.StoreID)
+		default:
+			fmt.Fprintf(r.Out, "  %v: from region %d on store %d: writes that had not reached it are lost\n", n.Range, n.From, n.StoreID)
+		}
+	}
+	fmt.Fprintf(r.Out, "Regions that stay: %d. Rebuilt from one replica: %d. Created empty: %d.\n", len(plan.Keep), len(plan.Rebuild)-empty, empty)
+	if len(plan.Rebuild) > 0 {
+		fmt.Fprintln(r.Out, "A transaction with keys in these ranges may be left in part.")
+	}
+}
+
+// finish makes all stores save a plan, and only then apply it. It skips those that have resumed, or were removed.
+func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
+	stores, err := r.Scheduler.Stores(ctx)
+	if err != nil {
+		return err
+	}
+	stores = slices.DeleteFunc(stores, func(s scheduler.StoreInfo) bool { return plan.Stops[s.Store.ID] == 0 })
+	for _, s := range stores {
+		stop := plan.Stops[s.Store.ID]
+		_, err := r.drive(ctx, s.Store.ID, "plan", RecoveryState{Stop: stop, Plan: plan}, func(now RecoveryState) bool {
+			return now.Stop != stop || reflect.DeepEqual(now.Plan, plan)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, s := range stores {
+		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", s.Store.ID)
+		stop := plan.Stops[s.Store.ID]
+		if _, err := r.drive(ctx, s.Store.ID, "resume", RecoveryState{Stop: stop}, func(now RecoveryState) bool { return now.Stop != stop }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drive sends a request to a store until its state shows the result, and returns that state. The store may restart meanwhile.
+func (r Recovery) drive(ctx context.Context, id uint64, path string, req RecoveryState, done func(RecoveryState) bool) (state RecoveryState, err error) {
+	req.ClusterID, req.StoreID = r.Scheduler.ClusterID(), id
+	body, err := json.Marshal(req)
+	if err != nil {
+		return state, err
+	}
+	err = step(ctx, func(ctx context.Context) (err error) {
+		if state, err = r.state(ctx, id); err != nil || done(state) {
+			return err
+		}
+		if err := r.callStore(ctx, id, http.MethodPost, "/recovery/"+path, body, ignoreBody); err != nil {
+			return err
+		}
+		return fmt.Errorf("%w: it has not finished", ErrRetry)
+	})
+	if err != nil {
+		return state, fmt.Errorf("store %d: %w", id, err)
+	}
+	return state, nil
+}
+
+// awaitLeaders waits until the scheduler knows a surviving leader for every key.
+func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
+	return step(ctx, func(ctx context.Context) error {
+		regions, err := r.Scheduler.AllRegions(ctx)
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrRetry, err)
+		}
+		var next []byte
+		for _, info := range regions {
+			if leader := info.Leader.StoreID; leader == 0 || slices.Contains(failed, leader) || !bytes.Equal(info.Region.Range.Start, next) {
+				break
+			}
+			if next = info.Region.Range.End; len(next) == 0 {
+				fmt.Fprintln(r.Out, "Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
+				return nil
+			}
+		}
+		return fmt.Errorf("%w: the region at %q has no leader", ErrRetry, next)
+	})
+}
+
+// step repeats try as retry does, for at most recoveryStepLimit.
+func step(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, recoveryStepLimit)
+	defer cancel()
+	return retry(ctx, func() error { return try(ctx) })
+}
+
+func (r Recovery) state(ctx context.Context, id uint64) (state RecoveryState, err error) {
+	err = r.callStore(ctx, id, http.MethodGet, "/recovery", nil, func(body io.Reader) error {
+		if err := json.NewDecoder(body).Decode(&state); err != nil {
+			return fmt.Errorf("%w: %w", ErrRetry, err)
+		}
+		if state.ClusterID != r.Scheduler.ClusterID() || state.StoreID != id {
+			return fmt.Errorf("%w: store %d of cluster %d has its address", ErrRetry, state.StoreID, state.ClusterID)
+		}
+		return nil
+	})
+	return state, err
+}
+
+// callStore looks the store up for each request: after a restart it may have another port.
+func (r Recovery) callStore(ctx context.Context, id uint64, method, path string, body []byte, read func(io.Reader) error) error {
+	info, err := r.Scheduler.Store(ctx, id)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrRetry, err)
+	}
+	return r.call(ctx, method, info.Store.StatusAddress+path, body, read)
+}
+
+func (r Recovery) callScheduler(ctx context.Context, path string) error {
+	members, err := r.Scheduler.Members(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrRetry, err)
+	}
+	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
+	return r.call(ctx, http.MethodPost, leader+"/pd/api/v1"+path, nil, ignoreBody)
+}
+
+func (r Recovery) call(ctx context.Context, method, target string, body []byte, read func(io.Reader) error) error {
+	transport := r.Transport
+	if transport == nil {
+		transport = r.TLS.Transport()
+	}
+	return callVia(ctx, transport, method, r.TLS.Scheme()+"://"+target, bytes.NewReader(body), read)
+}

@@ -1,0 +1,212 @@
+// Backup. It divides the keys where the regions began at its start, and saves each range and kind as a sequence of files:
+//
+//	txn-000007-000.pairs  txn-000007-001.pairs  raw-default-000007-000.pairs ...
+//
+// After an interruption it reads the files that exist, and continues each range after their last key.
+
+package br
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/client"
+	"tinykv/kv/sys/atomicfile"
+	"tinykv/kv/txn/mvcc"
+)
+
+const (
+	defaultFileBytes = 32 << 20
+	lockName         = "LOCK"
+	// holdTime is how long the safe point stays behind a backup that was interrupted. A running one renews the hold.
+	holdTime      = time.Hour
+	renewInterval = time.Minute
+)
+
+// Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted backup of this cluster.
+func (j Job) Backup(ctx context.Context) (*Manifest, error) {
+	kinds, err := j.kinds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, marked, err := j.raw(RawLock).Get(ctx, markKey); err != nil || marked {
+		return nil, cmp.Or(err, errors.New("the cluster is being restored: finish kv restore first"))
+	}
+	if err := atomicfile.MakeDir(vfs.Default, j.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	if _, err := j.interrupted(); err != nil { // before the lock, which would leave a file in a directory that isn't ours
+		return nil, err
+	}
+	lock, err := vfs.Default.Lock(filepath.Join(j.Dir, lockName))
+	if err != nil {
+		return nil, fmt.Errorf("another backup may be writing to %s: %w", j.Dir, err)
+	}
+	defer lock.Close()
+	m, err := j.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stop := every(ctx, renewInterval, func() { _ = j.hold(ctx, m, holdTime) }) // if the hold ends, the stores refuse the scans
+	files := make([][]File, len(kinds)*len(m.Starts))
+	err = j.parallel(ctx, "saved ranges", len(m.Starts), func(ctx context.Context, i int, bytes *atomic.Uint64) (err error) {
+		for k := 0; k < len(kinds) && err == nil; k++ {
+			files[k*len(m.Starts)+i], err = j.saveRange(ctx, m, kinds[k], i, bytes)
+		}
+		return err
+	})
+	stop()
+	if err != nil {
+		return nil, fmt.Errorf("%w; run the command again within an hour to continue", err)
+	}
+	m.Complete, m.Starts, m.Files = true, nil, slices.Concat(files...)
+	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
+		return nil, err
+	}
+	_ = j.hold(ctx, m, 0) // otherwise it expires
+	_ = os.Remove(filepath.Join(j.Dir, lockName))
+	return m, nil
+}
+
+// interrupted returns the manifest of the backup to continue, or nil if the directory is empty.
+func (j Job) interrupted() (*Manifest, error) {
+	m, err := loadManifest(j.Dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		names, err := vfs.Default.List(j.Dir)
+		if slices.ContainsFunc(names, func(name string) bool { return name != lockName && name != manifestName+atomicfile.TempSuffix }) {
+			return nil, fmt.Errorf("%s is not empty: choose another directory", j.Dir)
+		}
+		return nil, err
+	case err != nil:
+		return nil, err
+	case m.Complete:
+		return nil, fmt.Errorf("%s holds a complete backup: choose another directory", j.Dir)
+	case m.ClusterID != j.Client.Scheduler().ClusterID():
+		return nil, fmt.Errorf("%s holds an interrupted backup of another cluster: choose another directory", j.Dir)
+	}
+	return m, nil
+}
+
+// begin returns the manifest of a new or interrupted backup, and holds the safe point back for it.
+func (j Job) begin(ctx context.Context) (*Manifest, error) {
+	m, err := j.interrupted()
+	if err != nil {
+		return nil, err
+	}
+	if m != nil {
+		fmt.Fprintf(j.Out, "continuing the backup at timestamp %d\n", m.TS)
+		return m, j.hold(ctx, m, holdTime)
+	}
+	regions, err := j.Client.Scheduler().AllRegions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m = &Manifest{Format: manifestFormat, ClusterID: j.Client.Scheduler().ClusterID(), Starts: [][]byte{nil}}
+	for _, r := range regions {
+		if start := r.Region.Range.Start; bytes.Compare(start, m.Starts[len(m.Starts)-1]) > 0 {
+			m.Starts = append(m.Starts, start)
+		}
+	}
+	if m.TS, err = j.timestamp(ctx); err != nil {
+		return nil, err
+	}
+	if err := j.hold(ctx, m, holdTime); err != nil {
+		return nil, err
+	}
+	return m, m.save(j.Dir)
+}
+
+// hold keeps the versions that a backup reads for some time; 0 ends the hold.
+func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
+	least, err := j.Client.Scheduler().HoldSafePoint(ctx, fmt.Sprint("backup-", m.TS), m.TS-1, int64(d.Seconds()))
+	if err != nil {
+		return err
+	}
+	safePoint, err := j.Client.Scheduler().SafePoint(ctx)
+	if err == nil && max(least, safePoint) >= m.TS {
+		return fmt.Errorf("the versions at timestamp %d may be deleted by now: remove %s, and begin again", m.TS, j.Dir)
+	}
+	return err
+}
+
+// saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their files.
+func (j Job) saveRange(ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64) (files []File, err error) {
+	rest := client.ScanOptions{Start: m.Starts[i], TTLs: true}
+	if i+1 < len(m.Starts) {
+		rest.End = m.Starts[i+1]
+	}
+	for _, bound := range []*[]byte{&rest.Start, &rest.End} {
+		if kind == Txn && len(*bound) > 0 {
+			if *bound, err = mvcc.Key(*bound).User(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	name := func(n int) string { return fmt.Sprintf("%s-%06d-%03d.pairs", kind, i, n) }
+	for more := true; more && (len(rest.End) == 0 || bytes.Compare(rest.Start, rest.End) < 0); {
+		next := File{Name: name(len(files)), Kind: kind}
+		f, err := next.read(j.Dir, func(backup.Pair) error { return ctx.Err() })
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backup.ErrDamaged) {
+			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1))) // it may not begin where the new file ends
+			err = j.retry(ctx, func() (err error) {
+				f, more, err = j.saveFile(ctx, next, m.TS, rest)
+				return err
+			})
+		}
+		if err != nil || f.Pairs == 0 {
+			return files, err
+		}
+		saved.Add(f.Bytes)
+		files, rest.Start = append(files, f), f.after()
+	}
+	return files, nil
+}
+
+// saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more. Without pairs it leaves no file.
+func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
+	path := filepath.Join(j.Dir, f.Name)
+	out, err := os.Create(path + atomicfile.TempSuffix)
+	if err != nil {
+		return f, false, err
+	}
+	defer os.Remove(out.Name())
+	defer out.Close()
+	w, size := backup.NewWriter(out), uint64(0)
+	for p, err := range j.scan(ctx, f.Kind, ts, opts) {
+		pair := backup.Pair{Key: p.Key, Value: p.Value}
+		if p.TTL > 0 {
+			pair.ExpiresAt = uint64(time.Now().Add(p.TTL).Unix())
+		}
+		if err == nil {
+			err = w.Add(pair)
+		}
+		if err != nil {
+			return f, false, err
+		}
+		f.note(p.Key)
+		if size += uint64(len(p.Key) + len(p.Value)); size >= cmp.Or(j.FileBytes, defaultFileBytes) {
+			more = true
+			break
+		}
+	}
+	if f.Summary, err = w.Finish(); err != nil || f.Pairs == 0 {
+		return f, false, err
+	}
+	if err := errors.Join(out.Sync(), out.Close()); err != nil {
+		return f, false, err
+	}
+	return f, more, os.Rename(out.Name(), path)
+}

@@ -1,0 +1,138 @@
+// What backup and restore share: the kinds of pairs, parallel work, retries and progress.
+
+package br
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/client"
+	"tinykv/kv/sys/security"
+	scheduler "tinykv/scheduler/client"
+)
+
+const (
+	// DefaultConcurrency is the number of ranges or files that are in progress at once.
+	DefaultConcurrency = 4
+	// attempts is how often a step is tried. Within each attempt, the client retries for client.DefaultTimeout.
+	attempts = 5
+	// progressInterval is the time between two lines of progress.
+	progressInterval = 2 * time.Second
+)
+
+// Job is a backup or a restore.
+type Job struct {
+	Client      *client.Client
+	TLS         *security.TLS // of the client; nil: plain connections
+	Dir         string
+	Concurrency int       // 0: DefaultConcurrency
+	FileBytes   uint64    // of keys and values, after which a backup begins another file; 0: 32 MiB
+	Out         io.Writer // for the progress
+}
+
+// Kind is a key space: that of transactions, or a column family of raw pairs.
+type Kind string
+
+// The kinds.
+const (
+	Txn        Kind = "txn"
+	RawDefault Kind = "raw-default"
+	RawLock    Kind = "raw-lock"
+	RawWrite   Kind = "raw-write"
+)
+
+// kinds returns the kinds that the cluster has.
+func (j Job) kinds(ctx context.Context) ([]Kind, error) {
+	api, err := j.Client.Scheduler().API(ctx)
+	if api == scheduler.RawAPI {
+		return []Kind{RawDefault, RawLock, RawWrite}, err
+	}
+	return []Kind{Txn, RawDefault, RawLock, RawWrite}, err
+}
+
+func (j Job) raw(kind Kind) client.Raw {
+	return j.Client.Raw().CF(strings.TrimPrefix(string(kind), "raw-"))
+}
+
+// scan yields pairs of a kind. Those of transactions are read at ts.
+func (j Job) scan(ctx context.Context, kind Kind, ts uint64, opts client.ScanOptions) iter.Seq2[client.Pair, error] {
+	if kind == Txn {
+		return j.Client.IterateAt(ctx, ts, opts)
+	}
+	return j.raw(kind).All(ctx, opts)
+}
+
+func (j Job) timestamp(ctx context.Context) (uint64, error) {
+	ts, err := j.Client.Scheduler().Timestamp(ctx)
+	return ts.Uint64(), err
+}
+
+// markKey is the key of a restore's mark, in the raw column family "lock". Its value names the backup.
+var markKey = []byte("\xff\xffunfinished restore")
+
+// retry repeats a step while the cluster is unavailable.
+func (j Job) retry(ctx context.Context, try func() error) (err error) {
+	for range attempts {
+		err = try()
+		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) || errors.Is(err, backup.ErrDamaged) ||
+			errors.Is(err, errDiffers) || errors.As(err, new(*fs.PathError)) {
+			break
+		}
+	}
+	return err
+}
+
+// parallel calls do for 0 to n-1, and shows the progress. do adds the bytes that it has handled.
+func (j Job) parallel(ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error) error {
+	var done, bytes atomic.Uint64
+	begun := time.Now()
+	show := func() {
+		mib := float64(bytes.Load()) / (1 << 20)
+		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n", what, done.Load(), n, mib, mib/max(time.Since(begun).Seconds(), 0.001))
+	}
+	stop := every(ctx, progressInterval, show)
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(cmp.Or(j.Concurrency, DefaultConcurrency))
+	for i := 0; i < n && running.Err() == nil; i++ {
+		g.Go(func() error {
+			err := do(running, i, &bytes)
+			if err == nil {
+				done.Add(1)
+			}
+			return err
+		})
+	}
+	err := cmp.Or(g.Wait(), ctx.Err())
+	stop()
+	show()
+	return err
+}
+
+// every calls f in the background, once in each interval, until stop has returned.
+func every(ctx context.Context, interval time.Duration, f func()) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(interval):
+				f()
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
+}

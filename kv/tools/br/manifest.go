@@ -1,0 +1,124 @@
+// The manifest, backup.json: the SHA-256 of the description, and the description.
+
+package br
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/sys/atomicfile"
+)
+
+const (
+	manifestName   = "backup.json"
+	manifestFormat = 1
+)
+
+// Manifest describes a backup.
+type Manifest struct {
+	Format    int    `json:"format"`
+	ClusterID uint64 `json:"cluster_id,string"`
+	TS        uint64 `json:"timestamp,string"` // at which the pairs of transactions are read
+	Complete  bool   `json:"complete"`
+
+	Starts [][]byte `json:"starts,omitempty"` // until it is complete: the first keys of the regions when the backup began
+	Files  []File   `json:"files,omitempty"`  // once it is complete
+}
+
+// File describes a data file, which has at least one pair.
+type File struct {
+	Name  string `json:"name"`
+	Kind  Kind   `json:"kind"`
+	First []byte `json:"first_key"`
+	Last  []byte `json:"last_key"`
+	backup.Summary
+}
+
+// Checksum returns the checksum of all pairs of a kind.
+func (m *Manifest) Checksum(kind Kind) (sum backup.Checksum) {
+	for _, f := range m.Files {
+		if f.Kind == kind {
+			sum.Merge(f.Checksum)
+		}
+	}
+	return sum
+}
+
+func (m *Manifest) save(dir string) error {
+	text, err := json.MarshalIndent(m, "", " ")
+	if err != nil {
+		return err
+	}
+	sealed := fmt.Appendf(nil, "{\"sha256\": \"%x\", \"backup\": %s}\n", sha256.Sum256(text), text)
+	return atomicfile.Write(vfs.Default, filepath.Join(dir, manifestName), sealed)
+}
+
+// loadManifest reads the manifest. Errors: fs.ErrNotExist, backup.ErrDamaged, those of the disk.
+func loadManifest(dir string) (*Manifest, error) {
+	path := filepath.Join(dir, manifestName)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	var sealed struct {
+		SHA256 string
+		Backup json.RawMessage
+	}
+	m := new(Manifest)
+	if json.Unmarshal(data, &sealed) != nil || fmt.Sprintf("%x", sha256.Sum256(sealed.Backup)) != sealed.SHA256 ||
+		json.Unmarshal(sealed.Backup, m) != nil {
+		return nil, fmt.Errorf("%s: %w", path, backup.ErrDamaged)
+	}
+	if m.Format != manifestFormat {
+		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it", path, m.Format, manifestFormat)
+	}
+	return m, nil
+}
+
+// read calls visit for each pair of a data file, and returns what the file turns out to be. Errors: that of visit, fs.ErrNotExist,
+// backup.ErrDamaged, those of the disk.
+func (f File) read(dir string, visit func(backup.Pair) error) (File, error) {
+	found := File{Name: f.Name, Kind: f.Kind}
+	if !filepath.IsLocal(f.Name) {
+		return found, fs.ErrNotExist
+	}
+	in, err := os.Open(filepath.Join(dir, f.Name))
+	if err != nil {
+		return found, err
+	}
+	defer in.Close()
+	for r := backup.NewReader(in); ; {
+		p, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			found.Summary = r.Summary()
+			return found, nil
+		}
+		if err != nil {
+			return found, fmt.Errorf("%s: %w", in.Name(), err)
+		}
+		found.note(p.Key)
+		if err := visit(p); err != nil {
+			return found, err
+		}
+	}
+}
+
+// note records the next key of the file.
+func (f *File) note(key []byte) {
+	if f.First == nil {
+		f.First = append([]byte{}, key...)
+	}
+	f.Last = append(f.Last[:0], key...)
+}
+
+// after returns the least key above the file's.
+func (f File) after() []byte { return append(f.Last[:len(f.Last):len(f.Last)], 0) }

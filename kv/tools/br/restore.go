@@ -1,0 +1,261 @@
+// Restore.
+//
+//	check the cluster and all files ──► mark ──► timestamps ──► split, scatter ──► each file: write, read back ──► remove the mark
+//
+// After an interruption it reads each file's range back first, and writes only the files that differ.
+
+package br
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"math"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tinykv/kv/backup"
+	"tinykv/kv/client"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/txn/mvcc"
+)
+
+const (
+	// A batch fits into one request of the client, so that its transaction commits in one phase.
+	batchPairs = 512
+	batchBytes = 1 << 20
+	// splitsAtOnce bounds the keys of one request to the scheduler.
+	splitsAtOnce = 64
+	// expirySlack covers the rounding of times to live: a pair may be gone this long before its time.
+	expirySlack = 2 * time.Second
+)
+
+// errDiffers means that the cluster doesn't have exactly the pairs of a file.
+var errDiffers = errors.New("the cluster differs from the backup")
+
+// Restore loads the directory into the cluster, which must be empty, or hold an interrupted restore of this backup. Raw pairs expire
+// when they would have in the old cluster.
+func (j Job) Restore(ctx context.Context) (*Manifest, error) {
+	m, err := loadManifest(j.Dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%s holds no backup: it has no %s", j.Dir, manifestName)
+	case err != nil:
+		return nil, err
+	case !m.Complete:
+		return nil, fmt.Errorf("the backup in %s is incomplete: finish it with kv backup, or use another one", j.Dir)
+	}
+	mark := fmt.Appendf(nil, "cluster %d at timestamp %d", m.ClusterID, m.TS)
+	if _, err := j.checkCluster(ctx, m, mark); err != nil {
+		return nil, err
+	}
+	if err := j.checkFiles(ctx, m); err != nil {
+		return nil, fmt.Errorf("%w; nothing was written", err)
+	}
+	resumed, err := j.checkCluster(ctx, m, mark) // again, because that took long
+	if err != nil {
+		return nil, err
+	}
+	if err := j.load(ctx, m, mark, resumed); err != nil {
+		return nil, fmt.Errorf("%w; the cluster has a part of the backup: run the command again to continue", err)
+	}
+	return m, nil
+}
+
+// checkCluster returns an error unless the cluster can take the backup. resumed says that it has the mark.
+func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
+	kinds, err := j.kinds(ctx)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(m.Files, func(f File) bool { return !slices.Contains(kinds, f.Kind) }) {
+		return false, errors.New("the backup has pairs of transactions, and the cluster has only the raw API: create one with --api txn")
+	}
+	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
+	switch {
+	case err != nil || bytes.Equal(found, mark):
+		return true, err
+	case marked:
+		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, or use a new cluster", found)
+	}
+	now, err := j.timestamp(ctx)
+	if err != nil {
+		return false, err
+	}
+	for _, kind := range kinds {
+		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
+			return false, cmp.Or(err, fmt.Errorf("the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind))
+		}
+	}
+	return false, nil
+}
+
+// checkFiles reads all files, and compares them with the manifest.
+func (j Job) checkFiles(ctx context.Context, m *Manifest) error {
+	return j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
+		bytes.Add(m.Files[i].Bytes)
+		return j.readExactly(m.Files[i], func(backup.Pair) error { return ctx.Err() })
+	})
+}
+
+// readExactly calls visit for each pair of a file. It is an error if the file is not the one that the manifest describes.
+func (j Job) readExactly(f File, visit func(backup.Pair) error) error {
+	found, err := f.read(j.Dir, visit)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: %s is missing", backup.ErrDamaged, f.Name)
+	case err == nil && !reflect.DeepEqual(found, f):
+		return fmt.Errorf("%w: %s is not the file that %s describes", backup.ErrDamaged, f.Name, manifestName)
+	}
+	return err
+}
+
+func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
+	if resumed {
+		fmt.Fprintln(j.Out, "continuing an interrupted restore")
+	} else if err := j.retry(ctx, func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }); err != nil {
+		return err
+	}
+	now, err := j.timestamp(ctx)
+	if err == nil && now <= m.TS {
+		err = admin.Regions{Scheduler: j.Client.Scheduler(), TLS: j.TLS}.AdvanceTimestamps(ctx, m.TS)
+	}
+	if err != nil {
+		return err
+	}
+	if err := j.split(ctx, m); err != nil { // a standalone store has one region, and other stores split theirs when they grow
+		fmt.Fprintln(j.Out, "not all regions are split and scattered in advance:", err)
+	}
+	err = j.parallel(ctx, "restored files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
+		f := m.Files[i]
+		compare := func() error { return j.retry(ctx, func() error { return j.compare(ctx, f) }) }
+		if resumed {
+			if err := compare(); !errors.Is(err, errDiffers) {
+				return err
+			}
+		}
+		if err := j.writeFile(ctx, f, bytes); err != nil {
+			return err
+		}
+		return compare()
+	})
+	if err != nil {
+		return err
+	}
+	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
+}
+
+// split begins a region at the first key of each file, and spreads the new regions over the stores.
+func (j Job) split(ctx context.Context, m *Manifest) error {
+	var keys [][]byte
+	for _, f := range m.Files {
+		if f.Kind == Txn {
+			f.First = mvcc.NewKey(f.First)
+		}
+		keys = append(keys, f.First)
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	var scattered error
+	for part := range slices.Chunk(keys[min(1, len(keys)):], splitsAtOnce) {
+		created, _, err := j.Client.Scheduler().SplitRegions(ctx, part)
+		if err != nil {
+			return err
+		}
+		if len(created) > 0 && scattered == nil {
+			scattered = j.Client.Scheduler().ScatterRegions(ctx, created)
+		}
+	}
+	return scattered
+}
+
+// writeFile writes the pairs of a file in batches. A batch may be written twice.
+func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) error {
+	var batch []backup.Pair
+	size := 0
+	flush := func() error {
+		err := j.retry(ctx, func() error { return j.write(ctx, f.Kind, batch) })
+		written.Add(uint64(size))
+		batch, size = nil, 0
+		return err
+	}
+	err := j.readExactly(f, func(p backup.Pair) (err error) {
+		n := len(p.Key) + len(p.Value)
+		if len(batch) == batchPairs || len(batch) > 0 && size+n > batchBytes {
+			err = flush()
+		}
+		batch, size = append(batch, p), size+n
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (j Job) write(ctx context.Context, kind Kind, batch []backup.Pair) error {
+	if kind == Txn {
+		return j.Client.Run(ctx, func(t *client.Txn) (err error) {
+			for i := 0; i < len(batch) && err == nil; i++ {
+				err = t.Set(batch[i].Key, batch[i].Value)
+			}
+			return err
+		})
+	}
+	var pairs []client.Pair
+	now := uint64(time.Now().Unix())
+	for _, p := range batch {
+		switch {
+		case p.ExpiresAt == 0:
+			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value})
+		case p.ExpiresAt > now:
+			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value, TTL: time.Duration(min(p.ExpiresAt-now, math.MaxUint32)) * time.Second})
+		}
+	}
+	return j.raw(kind).BatchPut(ctx, pairs)
+}
+
+// compare reads the range of a file from the cluster, and returns errDiffers unless both have the same pairs. Expired ones may be
+// missing.
+func (j Job) compare(ctx context.Context, f File) error {
+	now, err := j.timestamp(ctx)
+	if err != nil {
+		return err
+	}
+	pull, stop := iter.Pull2(j.scan(ctx, f.Kind, now, client.ScanOptions{Start: f.First, End: f.after()}))
+	defer stop()
+	var got client.Pair
+	more := false
+	advance := func() (err error) {
+		if got, err, more = pull(); f.Kind == RawLock && bytes.Equal(got.Key, markKey) {
+			got, err, more = pull()
+		}
+		return err
+	}
+	if err := advance(); err != nil {
+		return err
+	}
+	differs := func(key []byte) error {
+		return fmt.Errorf("%w at the key %.60q (%s): does another client write to it?", errDiffers, key, f.Kind)
+	}
+	err = j.readExactly(f, func(want backup.Pair) error {
+		switch {
+		case more && bytes.Equal(got.Key, want.Key) && bytes.Equal(got.Value, want.Value):
+			return advance()
+		case more && bytes.Compare(got.Key, want.Key) <= 0:
+			return differs(got.Key)
+		case want.ExpiresAt == 0 || want.ExpiresAt > uint64(time.Now().Add(expirySlack).Unix()):
+			return differs(want.Key)
+		}
+		return nil
+	})
+	if err == nil && more {
+		return differs(got.Key)
+	}
+	return err
+}
