@@ -32,9 +32,11 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog/segment"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raw"
 	"tinykv/kv/region"
 	"tinykv/kv/tools/admin"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 	"tinykv/scheduler/balance"
@@ -212,6 +214,8 @@ func (l *loss) loseThreeStores() []*machine {
 		}
 		time.Sleep(lag)
 	}
+	l.changeAllRegions(ctx, &actors)
+	time.Sleep(time.Duration(l.random.Int64N(int64(5 * l.network.maxDelay))))
 	for i, m := range machines[:3] {
 		if i == 0 && l.random.IntN(3) == 0 {
 			l.network.isolate(m.ip, 45*time.Second)
@@ -228,6 +232,26 @@ func (l *loss) loseThreeStores() []*machine {
 	actors.Wait()
 	l.machines = machines[3:]
 	return machines[:3]
+}
+
+// changeAllRegions asks the leaders for splits and merges all at once, so that the failures meet them at every step.
+func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
+	for _, m := range l.machines {
+		s := m.store()
+		views := s.Views()
+		for _, v := range views {
+			next := slices.IndexFunc(views, func(o replica.View) bool { return bytes.Equal(o.Region.Range.Start, v.Region.Range.End) })
+			at := slices.IndexFunc(l.keys, func(key string) bool { return key > string(v.Region.Range.Start) })
+			if !v.Leads() || next < 0 || at < 0 {
+				continue
+			}
+			actors.Go(func() {
+				if s.MergeRegion(ctx, v.Region.ID, views[next].Region.ID) != nil { // the replicas are on other stores
+					_, _ = s.SplitRegion(ctx, s.Context(&v), [][]byte{mvcc.NewKey([]byte(l.keys[at]))})
+				}
+			})
+		}
+	}
 }
 
 // recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a power failure.

@@ -171,9 +171,9 @@ type storedPeer struct {
 	applied uint64
 
 	// These describe the entries after the applied one.
-	rangeChange  uint64       // index of the first entry of a split or a merge; 0 if there is none
-	changeEpoch  region.Epoch // the only epoch at which that entry has an effect
-	confChange   bool         // there is a membership change
+	rangeChange uint64       // index of the first entry of a split or a merge; 0 if there is none
+	changeEpoch region.Epoch // the only epoch at which that entry has an effect
+	confChange  bool         // there is a membership change
 }
 
 // commitIndex returns up to which index the peer applies its log next, if its data goes into a new region.
