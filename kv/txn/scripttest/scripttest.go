@@ -223,7 +223,7 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	case "records":
 		return s.records(snap, c.words[0]), nil, nil
 	case "long-values":
-		return fmt.Sprint(strings.Count(s.Dump(), "longlong") / 50), nil, nil
+		return fmt.Sprint(strings.Count("\n"+s.Dump(), fmt.Sprintf("\n%v ", engine.Default))), nil, nil
 	default:
 		require.Fail(s.t, "unknown command", c.name)
 	}

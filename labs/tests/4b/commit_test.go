@@ -35,6 +35,15 @@ func TestEachKindOfChangeIsCommitted(t *testing.T) {
 		records b                      -> 25:lock@20 15:put@10`)
 }
 
+// A reader finds a short value in the write record, without a second read.
+func TestShortValueIsInTheLock(t *testing.T) {
+	script.Play(t, visible, `
+		prewrite 10 a=255-bytes        -> ok
+		long-values                    -> 0
+		prewrite 10 b=256-bytes        -> ok
+		long-values                    -> 1`)
+}
+
 func TestKeysAreCommittedOneByOne(t *testing.T) {
 	script.Play(t, visible, `
 		prewrite 10 a=1 b=2            -> ok

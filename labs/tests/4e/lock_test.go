@@ -75,6 +75,9 @@ func TestLaterRequestRenewsTheLock(t *testing.T) {
 		lock 10 20 a                   -> none
 		# a copy of the first request is late
 		lock 10 10 a                   -> none
+		# a request that is no later changes nothing
+		lock 10 20 a --min-commit=50   -> none
+		status 10 a                    -> locked, min-commit 0
 		prewrite 10 a?=1 --for-update=20 --expect=20 -> ok`)
 }
 

@@ -89,7 +89,13 @@ func TestRemovedRequestNoLongerWaits(t *testing.T) {
 		remove 1        -> wakes none
 		waits           -> none
 		add 2 20 a 10
-		released b      -> wakes none`)
+		released b      -> wakes none
+		locked b 30
+		# the transaction's other request still counts
+		add 3 20 c 40
+		remove 2        -> wakes none
+		add 4 10 d 20
+		add 5 40 d 20   -> Deadlock(20>40:c 40>20:d)`)
 }
 
 func TestDeadlockOfTwo(t *testing.T) {

@@ -1,0 +1,45 @@
+// Errors of the storage.
+
+package stage4e_test
+
+import (
+	"errors"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/tests/explain"
+	"tinykv/labs/tests/spy"
+)
+
+// TestErrorsOfTheStorageAreReported fails each read of a command in turn.
+func TestErrorsOfTheStorageAreReported(t *testing.T) {
+	s := scripttest.New(t)
+	s.Do("prewrite 20 a=long")
+	s.Do("commit 20 25 a")
+	a := []byte("a")
+	for what, command := range map[string]func(engine.Snapshot) (*engine.Batch, error){
+		"lock 10 30 a --values": func(snap engine.Snapshot) (*engine.Batch, error) {
+			_, batch, err := txn.LockKeys(snap, txn.LockRequest{Keys: []txn.LockKey{{Key: a}}, Primary: a, StartTS: 10, ForUpdateTS: 30,
+				ReturnValues: true})
+			return batch, err
+		},
+		"unlock 10 30 a": func(snap engine.Snapshot) (*engine.Batch, error) { return txn.UnlockKeys(snap, [][]byte{a}, 10, 30) },
+	} {
+		for failAt, failed := 1, true; failed; failAt++ {
+			h := explain.History{T: t, Rule: reported}
+			h.Logf("prewrite 20 a=long; commit 20 25 a; %s; read %d of the disk fails", what, failAt)
+			snap, err := s.Engine.Snapshot()
+			h.Must("a snapshot", err)
+			defer snap.Close()
+			disk := &spy.Snapshot{Snapshot: snap, FailAt: failAt, Once: true}
+			batch, err := command(disk)
+			open := disk.Open
+			_ = disk.Close()
+			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
+			failed = disk.Failed
+			h.Check(!failed || errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch", "%s", explain.Error(err))
+		}
+	}
+}
