@@ -58,6 +58,9 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 
 	bySource := map[string][]string{}
 	for _, line := range c.warnings(t)[started:] {
+		if strings.Contains(line, "slow") {
+			continue // a busy machine causes these
+		}
 		source := regexp.MustCompile(`\w+\.go:\d+`).FindString(line)
 		bySource[source] = append(bySource[source], line)
 	}

@@ -36,6 +36,7 @@ func followPage(t *testing.T, c *cluster, page string) {
 				for start := time.Now(); !want.MatchString(got) && time.Since(start) < waitLimit/5; got = c.enter(t, input) {
 					time.Sleep(100 * time.Millisecond)
 				}
+				time.Sleep(2 * time.Second) // as a person would: TiDB shows a new state of the schema just before it has loaded it
 			}
 			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s", page, input, shown, got)
 			typed++
@@ -45,3 +46,5 @@ func followPage(t *testing.T, c *cluster, page string) {
 }
 
 func TestGuideRunsSQL(t *testing.T) { followPage(t, shared(t), "sql.md") }
+
+func TestGuideChangesASchemaOnline(t *testing.T) { followPage(t, shared(t), "schema-changes.md") }
