@@ -15,7 +15,7 @@ PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balanc
 export DIR FROM
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes bugs balance placement crash failover chaos recovery backup reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes health bugs balance placement crash failover chaos recovery backup reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -149,6 +149,11 @@ transactions: ## simulate transactions with faults and garbage collection | SEED
 
 nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+
+health: ## inject each fault, and see the cluster name it and heal
+	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -o '^func Test\w*' kv/node/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
+	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
+	$(GO) test -count=1 -v -run '^TestViewOfHealth' ./scheduler/node
 
 bugs: labs ## take each real bug's fix out, and find it again | BUG=name
 	@$(LABS) bugs $(if $(BUG),--name $(BUG))

@@ -41,7 +41,8 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 // A list of paths can't know a new one. So this test reads the package, and finds every function that can start a change.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // the functions that may use a method
-		"ChangePeer": {"execute"}, "ReplaceVoter": {"execute"}, "TransferLeader": {"execute"}, "MergeRegion": {"execute"},
+		"ChangePeer": {"executeOnce"}, "ReplaceVoter": {"executeOnce"}, "TransferLeader": {"executeOnce"}, "MergeRegion": {"executeOnce"},
+		"executeOnce": {"execute"},
 		"execute":     {"sendRegionHeartbeats"},
 		"SplitRegion": {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
 	}

@@ -29,6 +29,12 @@
 // advances it. The safe point stays ten minutes in the past, and never passes a transaction whose client keeps its locks alive.
 // The stores refuse reads below it, and ten seconds later delete the versions that only such reads need. gc.go has the steps.
 //
+// The space of deleted data returns within a minute: reclaim.go compacts where much is deleted.
+//
+// # Health
+//
+// A store checks itself every second (health.go). Its heartbeats carry the problems to the scheduler's view of health.
+//
 // # Invariants
 //
 //  1. Start returns a node that serves, or an error of one line. After an error nothing runs, and a data directory that Start

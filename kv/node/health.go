@@ -4,8 +4,8 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
 	"tinykv/kv/server"
 	"tinykv/scheduler/client"
 )
@@ -72,6 +73,7 @@ func (h *selfHealth) read() (own client.Health, disk diskProbe) {
 // watchHealth starts the probes and the checks.
 func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
+	n.addCheck(n.checkDamage)
 	n.addCheck(whileCounting(n.limit.Refused, client.Problem{Kind: "too-many-connections",
 		What: "it refuses connections, to keep file descriptors for its files", Remedy: "close connections, or raise the limit (ulimit -n)"}))
 	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: "overloaded",
@@ -126,7 +128,7 @@ func (n *Node) probeDisk() {
 	f, err := n.cfg.system.fs.OpenReadWrite(n.dir.Probe(), vfs.WriteCategoryUnspecified)
 	if err == nil {
 		_, err = f.WriteAt([]byte("The store writes this file to see whether the disk works.\n"), 0)
-		err = errors.Join(err, f.SyncData(), f.Close())
+		err = cmp.Or(err, f.SyncData(), f.Close())
 	}
 	n.measureDisk()
 	n.self.update(func(h *selfHealth) { h.disk.begun, h.disk.err = time.Time{}, err })
@@ -166,6 +168,18 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 			Remedy: "make room on the disk, raise the limit of open files (ulimit -n), or repair the disk"}
 	}
 	return nil
+}
+
+func (n *Node) checkDamage() *client.Problem {
+	e, ok := n.membership.data.(*pebble.Engine)
+	if !ok || e.Damage() == nil {
+		return nil
+	}
+	p := &client.Problem{Kind: "damaged-file", Critical: true, What: fmt.Sprintf("a file is damaged (%.200v)", e.Damage()), Remedy: ReplaceAdvice}
+	if n.cfg.standalone() {
+		p.Remedy = "restore a backup"
+	}
+	return p
 }
 
 // healthz responds with the problems of this store as text. The status is 503 if one is critical.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
@@ -106,12 +107,14 @@ func (m *membership) sendStore(ctx context.Context, stats client.StoreStats) (cl
 func (m *membership) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
+	var logged atomic.Int64 // when an order last failed, in seconds since 1970
 	execute := func(o client.Order) {
 		orders.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, orderLimit)
 			defer cancel()
-			if err := s.execute(ctx, o); err != nil { // the scheduler repeats the order if it is still needed
-				m.log.Debug("could not execute an order of the scheduler", "region", o.RegionID, "err", err)
+			if err := s.execute(ctx, o); err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
+				logged.Store(time.Now().Unix())
+				m.log.Info("cannot execute an order now, the scheduler will repeat it", "region", o.RegionID, "err", err)
 			}
 		})
 	}

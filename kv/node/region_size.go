@@ -21,7 +21,8 @@ import (
 //
 //	estimate, when the store becomes the leader ──► plus what is written ──► scan, near the limit ──► plus what is written
 //
-// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that.
+// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that, or a new estimate after many
+// deletions (reclaim.go).
 type regionSizes struct {
 	traffic func(regionID uint64) raftstore.Traffic
 	data    engine.Engine
@@ -103,6 +104,13 @@ func (s *regionSizes) reviseEstimates(views []replica.View) error {
 		s.set(r, measuredSize{size: size, written: written[i], estimated: true, revised: true})
 	}
 	return nil
+}
+
+// forget makes the next use of a region's size estimate it again.
+func (s *regionSizes) forget(regionID uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.regions, regionID)
 }
 
 // forgetOthers forgets the regions that another store leads: this store doesn't count their writes. The parts of a split have no

@@ -7,21 +7,38 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
 )
 
-// silentInterval is the time between two requests to the scheduler about peers without a leader.
-const silentInterval = 3 * time.Second
+const (
+	// silentInterval is the time between two requests to the scheduler about peers without a leader.
+	silentInterval = 3 * time.Second
+	// An order that finds no quorum is tried wakeAttempts times, with wakePause in between.
+	wakeAttempts = 10
+	wakePause    = 100 * time.Millisecond
+)
 
-// execute implements storage. Nothing else in this package changes members or leaders, or merges regions. It tries once: the
-// scheduler repeats an order until it sees the result.
+// execute implements storage. Nothing else in this package changes members or leaders, or merges regions. The scheduler repeats
+// an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
+	// A leader that the order wakes must first hear from its followers. It may hibernate again before the scheduler repeats the order.
+	for attempts := 1; ; attempts++ {
+		err := s.executeOnce(ctx, o)
+		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts || !every(ctx, wakePause) {
+			return err
+		}
+	}
+}
+
+func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
 	v := findView(s.Views(), o.RegionID)
 	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
 		return nil // the scheduler learns of the change from a heartbeat

@@ -87,9 +87,9 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if !tuning.asyncLogWrites {
 		syncLog = nil
 	}
-	metrics := raftstore.NewMetrics()
+	metrics, watched := raftstore.NewMetrics(), &watchedEngine{Engine: data}
 	s.RaftStore, err = raftstore.Open(raftstore.Options{
-		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: data, Snapshots: snapshots,
+		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: watched, Snapshots: snapshots,
 		TickInterval: n.cfg.TickInterval, Raft: tuning.raft, OneEventPerTurn: tuning.oneEventPerTurn,
 		Limits: replica.Limits{CompactEntries: n.cfg.LogEntries}, HibernateTicks: tuning.hibernateTicks,
 		AsyncApply: tuning.asyncApply, SyncLog: syncLog,
@@ -110,6 +110,9 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
 	n.goUntilClosed(s.removeForgottenPeers)
+	n.goUntilClosed(func(ctx context.Context) {
+		n.reclaimSpace(ctx, watched, s.Views, func(v *replica.View, compacted bool) { s.measureAgain(ctx, v, compacted, n.cfg.splitLimits()) })
+	})
 	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })
 	n.goUntilClosed(func(ctx context.Context) { s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS) })
 	n.goUntilClosed(func(ctx context.Context) { n.logLeaders(ctx, s.RaftStore) })

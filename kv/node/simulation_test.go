@@ -26,6 +26,7 @@ import (
 	"tinykv/kv/sim/workload"
 	"tinykv/raft"
 	"tinykv/scheduler/balance"
+	scheduler "tinykv/scheduler/server"
 )
 
 var (
@@ -107,7 +108,7 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 		RegionMaxKeys: oneOf[uint64](random, 0, 0, 30),
 		With:          someOf(random, extras, 0.3), Without: someOf(random, switches, 0.15),
 	}
-	if random.IntN(3) == 0 && cfg.RegionMaxKeys == 0 { // with both, regions split and merge for ever, and never converge
+	if random.IntN(3) == 0 {
 		balancing.MaxMergeMiB, balancing.SplitMergeInterval = 20, 5*time.Second
 	}
 	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 10*time.Millisecond, 40*time.Millisecond)
@@ -115,9 +116,10 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 	s.start(stores, cfg, balancing)
 }
 
-// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, and that the replicas converge.
+// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, that the replicas converge, and that
+// the view of health is clean then.
 func (s *simulation) checkRecovery(random *rand.Rand) {
-	s.awaitConvergence()
+	s.awaitRecovery()
 	kv, _ := s.connect("10.0.3.2", client.Options{})
 	last := workload.Client{History: s.history, ID: len(s.clients), KV: kv, Random: random}
 	ctx, cancel := context.WithTimeout(s.ctx, settleLimit)
@@ -126,7 +128,27 @@ func (s *simulation) checkRecovery(random *rand.Rand) {
 	for range 3 {
 		require.NoError(s.t, last.Transact(ctx, 0), "after the faults")
 	}
-	s.awaitConvergence()
+	s.awaitHealth()
+}
+
+// awaitRecovery waits until the cluster has converged. Until then, the view of health must not be clean for long. The balancer's own moves
+// are no problem.
+func (s *simulation) awaitRecovery() {
+	quiet := time.Now()
+	s.await(settleLimit, func() error {
+		err := s.checkConverged()
+		_ = s.currentScheduler().Inspect(func(state scheduler.State) error {
+			if n := len(state.History); n > 0 {
+				quiet = later(quiet, state.History[n-1].At)
+			}
+			return nil
+		})
+		if err == nil || len(s.health()) > 0 {
+			quiet = time.Now()
+		}
+		require.Less(s.t, time.Since(quiet), noticeLimit, "the view of health is clean, but %v", err)
+		return err
+	})
 }
 
 // simulatedClient is a machine on which one client after the other runs.

@@ -59,9 +59,12 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	metrics := newWriteMetrics()
 	n.registry.MustRegister(metrics.collectors()...)
 	n.registry.MustRegister(diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": db}})
-	s := standalone.New(db, standalone.Options{ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote})
+	watched := &watchedEngine{Engine: db}
+	s := standalone.New(watched, standalone.Options{ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote})
 	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1, State: raft.StateLeader}
-	return &standaloneStore{Storage: s, data: db, view: view}, nil
+	store := &standaloneStore{Storage: s, data: db, view: view}
+	n.goUntilClosed(func(ctx context.Context) { n.reclaimSpace(ctx, watched, store.Views, func(*replica.View, bool) {}) })
+	return store, nil
 }
 
 // startScheduler starts the scheduler in this process.

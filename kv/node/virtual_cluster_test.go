@@ -55,6 +55,8 @@ const (
 	schedulerAddr = schedulerIP + ":2379"
 	// settleLimit bounds how long a cluster without faults may take to repair itself, in virtual time.
 	settleLimit = 3 * time.Minute
+	// noticeLimit bounds how long the view of health may be wrong.
+	noticeLimit = 30 * time.Second
 )
 
 // virtualCluster is a scheduler with its records in memory, and machines that run stores.
@@ -124,13 +126,14 @@ func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options
 }
 
 // addMachine starts a store on a new machine with this number.
-func (c *virtualCluster) addMachine(number int, cfg Config) {
+func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 	m := &machine{c: c, ip: fmt.Sprint("10.0.1.", number), random: c.newRandom(), disk: vfs.NewCrashableMem()}
 	cfg.DataDir, cfg.Addr, cfg.StatusAddr = "/data", m.ip+":20160", m.ip+":20180"
 	cfg.Schedulers, cfg.Faults = []string{schedulerAddr}, true
 	m.cfg = cfg
 	c.machines = append(c.machines, m)
 	c.running.Go(m.supervise)
+	return m
 }
 
 func (c *virtualCluster) startScheduler() {
@@ -185,9 +188,10 @@ func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client
 
 // machine has a disk, and runs one process of a store after the other.
 type machine struct {
-	c   *virtualCluster
-	ip  string
-	cfg Config
+	c     *virtualCluster
+	ip    string
+	cfg   Config
+	space atomic.Pointer[vfs.DiskUsage] // what its disk reports; nil: nothing
 
 	mu       sync.Mutex // guards all below
 	random   *rand.Rand
@@ -241,7 +245,8 @@ func (p *process) run(disk *vfs.MemFS) {
 	cfg, started := p.cfg, time.Now()
 	cfg.Logger = slog.New(whileAlive{p.c.log.With("process", p.ip).Handler(), p.alive})
 	cfg.system = system{
-		fs: errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), listen: p.sockets.listen, dial: p.sockets.dialOptions(),
+		fs:     sizedDisk{errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), p.machine},
+		listen: p.sockets.listen, dial: p.sockets.dialOptions(),
 		clock: func() time.Duration { return time.Since(started) }, crash: p.losePower,
 		fatal: func(err error) { p.exit(err); p.losePower() },
 	}
@@ -267,6 +272,16 @@ func (p *process) run(disk *vfs.MemFS) {
 	if err := n.Close(limit); err != nil {
 		p.exit(err)
 	}
+}
+
+// sizedDisk is a file system with the space of its machine.
+type sizedDisk struct {
+	vfs.FS
+	machine *machine
+}
+
+func (d sizedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return *cmp.Or(d.machine.space.Load(), &vfs.DiskUsage{}), nil
 }
 
 // recordStart checks that a machine always has the same store. Start may fail, for example without a scheduler, but not for ever.
@@ -350,14 +365,22 @@ func (p *process) terminate() {
 	}
 }
 
-// store returns the store that runs on the machine, or nil.
-func (m *machine) store() *replicatedStore {
+// node returns the node that runs on the machine, or nil.
+func (m *machine) node() *Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process == nil || m.process.node.Load() == nil {
+	if m.process == nil {
 		return nil
 	}
-	return m.process.node.Load().storage.(*replicatedStore)
+	return m.process.node.Load()
+}
+
+// store returns the store of that node, or nil.
+func (m *machine) store() *replicatedStore {
+	if n := m.node(); n != nil {
+		return n.storage.(*replicatedStore)
+	}
+	return nil
 }
 
 // whileAlive drops what a process logs after its end.
@@ -374,6 +397,42 @@ func (h whileAlive) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return whileAlive{h.Handler.WithAttrs(attrs), h.alive}
 }
 
+// health returns the view of health.
+func (c *virtualCluster) health() cluster.Health {
+	health, err := c.currentScheduler().Health()
+	if err != nil { // a store has to say it
+		for _, m := range c.machines {
+			if n := m.node(); n != nil {
+				health = append(health, n.self.problems()...)
+			}
+		}
+	}
+	return health
+}
+
+// await fails the test unless check succeeds within limit.
+func (c *virtualCluster) await(limit time.Duration, check func() error) {
+	c.t.Helper()
+	err := check()
+	for end := time.Now().Add(limit); err != nil && time.Now().Before(end); err = check() {
+		c.log.Info("waiting", "err", err)
+		time.Sleep(500 * time.Millisecond)
+	}
+	require.NoError(c.t, err, "after %v; the view of health is:\n%v", limit, c.health())
+}
+
+// awaitHealth fails the test unless the cluster converges, and the view of health is soon clean.
+func (c *virtualCluster) awaitHealth() {
+	c.t.Helper()
+	c.awaitConvergence()
+	c.await(noticeLimit, func() error {
+		if health := c.health(); len(health) > 0 {
+			return errors.New(health.String())
+		}
+		return nil
+	})
+}
+
 // regions returns the regions that the scheduler knows, in the order of their keys.
 func (c *virtualCluster) regions() (regions []cluster.RegionInfo) {
 	_ = c.currentScheduler().Inspect(func(s scheduler.State) error { // a scheduler that has stopped knows none
@@ -386,12 +445,7 @@ func (c *virtualCluster) regions() (regions []cluster.RegionInfo) {
 // awaitConvergence fails the test unless the cluster soon passes checkConverged.
 func (c *virtualCluster) awaitConvergence() {
 	c.t.Helper()
-	err := c.checkConverged()
-	for end := time.Now().Add(settleLimit); err != nil && time.Now().Before(end); err = c.checkConverged() {
-		c.log.Info("not converged yet", "err", err)
-		time.Sleep(500 * time.Millisecond)
-	}
-	require.NoError(c.t, err, "after %v without faults", settleLimit)
+	c.await(settleLimit, c.checkConverged)
 }
 
 // checkConverged returns an error unless all of this holds. All stores run. The scheduler's regions cover all keys, and each has a

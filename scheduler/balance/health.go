@@ -116,8 +116,8 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	voters := len(r.Region.Peers) - len(r.Learners)
 	switch failing := v.failingVoters(r); {
 	case 2*len(failing) >= voters:
-		add(NoMajority, true, "no majority without the stores "+strings.Join(failing, ", "),
-			"start them; if they are lost for good, the last resort is kv remove-failed-stores")
+		add(NoMajority, true, "no majority without store "+strings.Join(failing, ", store "),
+			"start these stores; if they are lost for good, the last resort is kv remove-failed-stores")
 		return
 	case !v.IsLed(v.c, r, v.now):
 		add(NoLeader, true, fmt.Sprintf("no working leader has reported for %v", disconnectedAfter),
@@ -130,15 +130,18 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	for _, p := range r.Region.Peers {
 		v.checkPeer(r, p)
 	}
+	v.checkOperator(r.Region.ID)
+	if voters == v.opts.Replicas {
+		return
+	}
 	switch what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas); {
-	case voters > v.opts.Replicas:
+	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
 		add("extra-peer", false, what, "the scheduler removes one, a minute after the last change")
 	case voters < v.opts.Replicas && (len(r.Learners) > 0 || v.all.lacksReplica(v.all.peersOf(r))):
 		add("miss-peer", false, what, "the scheduler adds one")
 	case voters < v.opts.Replicas:
 		add("miss-peer", false, what, "too few stores can take a replica: add stores, repair them, or lower max-replicas")
 	}
-	v.checkOperator(r.Region.ID)
 }
 
 // failingVoters returns the stores of the voters that can't take part in a majority, in ascending order. A store that the

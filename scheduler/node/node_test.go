@@ -195,6 +195,27 @@ func TestAnotherSchedulerTakesOver(t *testing.T) {
 	assert.NotEqual(t, members.Leader.URLs, next.Leader.URLs)
 }
 
+func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for two rounds of checks: make health")
+	}
+	configs := group(t)
+	nodes := startAll(t, configs)
+	awaitDown := func(want bool) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			health, _ := nodes[0].server.Health()
+			assert.Equal(c, want, health.Has("scheduler-down"), health)
+		}, stepLimit, 100*time.Millisecond)
+	}
+	require.NoError(t, nodes[2].Close(step(t)))
+	awaitDown(true)
+	lis, err := net.Listen("tcp", configs[2].Listener.Addr().String())
+	require.NoError(t, err)
+	configs[2].Listener = lis
+	start(t, configs[2])
+	awaitDown(false)
+}
+
 func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 	nodes := startAll(t, group(t))
 	leads := func(n *Node) bool {

@@ -70,6 +70,11 @@ func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo) {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
 		return p.Store != previous.Store.ID || p.Kind == "disconnected" || p.Kind == "down" || previous.Stats.Problems.Has(p.Kind)
 	})
+	for i, p := range health {
+		if len(p.Regions) > 0 { // the list may be too long for metadata
+			health[i].What, health[i].Regions = p.Subject()+": "+p.What, nil
+		}
+	}
 	data, _ := json.Marshal(health)
 	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data))) // an error means that this is no gRPC call
 }

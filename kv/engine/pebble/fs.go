@@ -29,6 +29,8 @@ type disk struct {
 	log   *slog.Logger
 	fatal func(error)
 	syncs atomic.Uint64
+
+	damage atomic.Pointer[error] // the last that was found
 }
 
 // FileSystem returns the file system that an engine in dir would use. It serves other files of a store, which need the same handling

@@ -53,7 +53,7 @@ func (it *iterator) move(step func(*pebble.Iterator) bool) bool {
 	it.onPair = step(it.iter)
 	if !it.onPair {
 		if err := it.iter.Error(); err != nil {
-			it.err = fmt.Errorf("iterate over %v: %w", it.cf, readError(err))
+			it.err = fmt.Errorf("iterate over %v: %w", it.cf, it.s.e.readError(err))
 		}
 	}
 	return it.onPair
@@ -74,7 +74,7 @@ func (it *iterator) Value() []byte {
 	}
 	value, err := it.iter.ValueAndErr()
 	if err != nil {
-		it.err = fmt.Errorf("iterate over %v: %w", it.cf, readError(err))
+		it.err = fmt.Errorf("iterate over %v: %w", it.cf, it.s.e.readError(err))
 		it.onPair = false
 		return nil
 	}

@@ -119,6 +119,7 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Opti
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
 				log.Error("pebble: corrupt data", "file", i.Path, "err", i.Details.Error())
+				opts.FS.(*disk).damage.Store(&i.Details)
 			},
 			WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
 				stalls.begin()
@@ -130,8 +131,8 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Opti
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: opts.SeparateValues, MinimumSize: minSeparateBytes,
-			MaxBlobReferenceDepth: 10, // blob files that a scan reads side by side; above that, a compaction merges them
-			TargetGarbageRatio:    0.2, RewriteMinimumAge: 5 * time.Minute,
+			MaxBlobReferenceDepth: 10,                                       // blob files that a scan reads side by side; above that, a compaction merges them
+			TargetGarbageRatio:    0.2, RewriteMinimumAge: 10 * time.Second, // short, so that the space of deleted values returns soon
 		}
 	}
 	for i := range o.Levels {

@@ -1,8 +1,9 @@
-// The size of a range: tables on disk, and a share of the memory tables.
+// The size of a range: tables on disk, and a share of the memory tables. Deleted pairs count until they are compacted.
 
 package pebble
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -26,7 +27,7 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 	}
 	size, err := e.approximateSize(lower, upper)
 	if err != nil {
-		return 0, fmt.Errorf("estimate the size of a range in %s: %w", e.dir, readError(err))
+		return 0, fmt.Errorf("estimate the size of a range in %s: %w", e.dir, e.readError(err))
 	}
 	return size, nil
 }
@@ -49,6 +50,19 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	inTables, err := e.pairBytes(lower, upper)
 	inMemory := e.db.Metrics().WAL.Size // of the memory tables
 	return max(inTables, onDisk) + uint64(float64(inMemory)*float64(onDisk)/float64(total)), err
+}
+
+// Compact rewrites the tables of a range without their deleted pairs, and returns when that is done. Pairs that a snapshot can read stay.
+func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) error {
+	if err := e.gate.Enter(); err != nil {
+		return err
+	}
+	defer e.gate.Leave()
+	lower, upper, ok := encodeRange(cf, start, end)
+	if err := e.drainBuffer(); err != nil || !ok {
+		return err
+	}
+	return e.db.Compact(ctx, lower, upper, false)
 }
 
 // pairBytes returns the size of a range's keys and values on disk before compression. Pebble loads table statistics shortly after

@@ -53,7 +53,7 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 		err = closer.Close() // only Close reports a damaged blob file
 	}
 	if err != nil {
-		return nil, fmt.Errorf("get key %q of %v: %w", key, cf, readError(err))
+		return nil, fmt.Errorf("get key %q of %v: %w", key, cf, s.e.readError(err))
 	}
 	return value, nil
 }
@@ -72,7 +72,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 	if lower, upper, ok := encodeRange(cf, opts.Lower, opts.Upper); ok {
 		iter, err := s.snap.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 		if err != nil {
-			return nil, fmt.Errorf("iterate over %v: %w", cf, readError(err))
+			return nil, fmt.Errorf("iterate over %v: %w", cf, s.e.readError(err))
 		}
 		it.iter = iter
 	}
@@ -105,4 +105,7 @@ func (s *snapshot) forget(it *iterator) {
 }
 
 // readError returns the error of a failed read. It is always engine.ErrCorrupt, because a disk error would have ended the process.
-func readError(err error) error { return fmt.Errorf("%w: %v", engine.ErrCorrupt, err) }
+func (e *Engine) readError(err error) error {
+	e.disk.damage.Store(&err)
+	return fmt.Errorf("%w: %v", engine.ErrCorrupt, err)
+}

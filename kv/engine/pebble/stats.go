@@ -39,6 +39,14 @@ func (e *Engine) Stats() (Stats, error) {
 	return s, nil
 }
 
+// Damage returns the last damage that a read or a compaction has found since Open, or nil.
+func (e *Engine) Damage() error {
+	if err := e.disk.damage.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // stalls adds up the duration of write stalls. Pebble has one at a time.
 type stalls struct {
 	mu    sync.Mutex // guards all below

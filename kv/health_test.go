@@ -1,0 +1,224 @@
+// Real processes heal, or say why not. kv/node/health_test.go has many more faults, in virtual time.
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/node"
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/play"
+	scheduler "tinykv/scheduler/client"
+)
+
+// patient is a cluster of three stores, in a test that waits for the scheduler's timeouts.
+type patient struct {
+	*play.Cluster
+	t   *testing.T
+	dir string
+	kv  *client.Client
+}
+
+func newPatient(t *testing.T, flags ...string) *patient {
+	if testing.Short() {
+		t.Skip("waits for up to a minute: make health, make race")
+	}
+	t.Parallel()
+	p := &patient{t: t, dir: t.TempDir()}
+	p.Cluster = newClusterIn(t, p.dir, append(flags, slowTicks)...)
+	var err error
+	p.kv, err = client.New(client.Options{Scheduler: []string{p.SchedulerAddr()}})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = p.kv.Close() })
+	require.NoError(t, p.TransferLeader(step(t), 1))
+	return p
+}
+
+func (p *patient) await(check func(c *assert.CollectT)) {
+	p.t.Helper()
+	require.EventuallyWithT(p.t, check, stepLimit, 250*time.Millisecond)
+}
+
+// awaitPage waits until a page has a text.
+func (p *patient) awaitPage(url, want string) {
+	p.t.Helper()
+	p.await(func(c *assert.CollectT) {
+		res, err := http.Get("http://" + url)
+		require.NoError(c, err)
+		defer res.Body.Close()
+		text, _ := io.ReadAll(res.Body)
+		assert.Contains(c, res.Status+"\n"+string(text), want)
+	})
+}
+
+func (p *patient) regions(c require.TestingT) []scheduler.RegionInfo {
+	regions, err := p.kv.Scheduler().ScanRegions(p.t.Context(), region.Range{}, 0)
+	require.NoError(c, err)
+	return regions
+}
+
+// files returns the files of the stores' directories with a name, such as "raft", and their size.
+func (p *patient) files(dir string) (paths []string, size int64) {
+	_ = filepath.WalkDir(p.dir, func(path string, d fs.DirEntry, _ error) error {
+		if info, err := os.Stat(path); err == nil && filepath.Base(filepath.Dir(path)) == dir {
+			paths, size = append(paths, path), size+info.Size()
+		}
+		return nil
+	})
+	return paths, size
+}
+
+func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
+	p := newPatient(t)
+	require.NoError(t, p.Kill(3)) // so the write needs store 2
+	require.NoError(t, p.kv.Raw().Put(step(t), []byte("k"), []byte("the last record")))
+	require.NoError(t, p.Kill(1))
+	require.NoError(t, p.Kill(2))
+	logs, _ := p.files("raft")
+	for _, path := range logs {
+		content, err := os.ReadFile(path)
+		require.NoError(t, err)
+		if i := bytes.LastIndex(content, []byte("the last record")); i >= 0 {
+			content[i] ^= 1
+			require.NoError(t, os.WriteFile(path, content, 0o600))
+		}
+	}
+	assert.ErrorContains(t, p.Restart(step(t), 2), node.ReplaceAdvice)
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "no majority without store 1, store 2, store 3")
+}
+
+func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
+	p := newPatient(t)
+	dead, err := p.AddStore(step(t))
+	require.NoError(t, err)
+	p.await(func(c *assert.CollectT) {
+		info, _ := p.kv.Scheduler().Store(t.Context(), dead)
+		assert.NotZero(c, info.LastMillis)
+	})
+	require.NoError(t, p.Kill(dead))
+	require.NoError(t, p.kv.Scheduler().DrainStore(step(t), 1))
+	has := func(c *assert.CollectT, store uint64) bool {
+		_, has := p.regions(c)[0].Region.PeerOn(store)
+		return has
+	}
+	p.await(func(c *assert.CollectT) { assert.True(c, has(c, dead)) })
+	spare, err := p.AddStore(step(t))
+	require.NoError(t, err)
+	p.await(func(c *assert.CollectT) { assert.True(c, has(c, spare) && !has(c, 1) && !has(c, dead), p.regions(c)) })
+
+	p.awaitPage(p.SchedulerAddr()+"/metrics", `tinykv_problems{kind="disconnected",severity="warning"} 1`)
+	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/problems", `"kind": "disconnected"`)
+	shell := newCommand(t, "shell", "--scheduler", p.SchedulerAddr(), "stores")
+	require.NoError(t, shell.Run(), shell.err.String())
+	assert.Regexp(t, fmt.Sprintf(`(?m)^%d +\S+ +disconnected `, dead), shell.out.String())
+	require.NoError(t, p.kv.Scheduler().RemoveStore(step(t), dead))
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+}
+
+func TestClusterReplicatesOnASmallDisk(t *testing.T) {
+	const mount = `mount -t tmpfs -o size=300m tmpfs "$TMPDIR"`
+	onSmallDisk := func(script string) *exec.Cmd {
+		cmd := exec.CommandContext(step(t), "unshare", "-rm", "sh", "-c", script, os.Args[0])
+		cmd.Env = append(os.Environ(), asProgram+"=1", "TMPDIR="+t.TempDir())
+		return cmd
+	}
+	if testing.Short() || onSmallDisk(mount).Run() != nil {
+		t.Skip("needs Linux with user namespaces, to mount a small disk: make health")
+	}
+	t.Parallel()
+	cmd := onSmallDisk(mount + ` && exec "$0" play`)
+	cmd.Stdin = strings.NewReader("put a 1\nkill 1\nget a\n")
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, string(out))
+	assert.Equal(t, "OK\nOK\n1\n", string(out))
+}
+
+func TestDeletedRangeFreesTheDisk(t *testing.T) {
+	p := newPatient(t, "--region-max-size", "8MiB")
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 64<<10)
+	for i := range 500 {
+		_, _ = random.Read(value)
+		require.NoError(t, p.kv.Raw().Put(step(t), fmt.Append(nil, "key", i), value))
+	}
+	p.await(func(c *assert.CollectT) { _, size := p.files("engine"); assert.Greater(c, size, int64(16<<20)) })
+	require.NoError(t, p.kv.Raw().DeleteRange(step(t), region.Range{Start: []byte("key"), End: []byte("kez")}))
+	start := time.Now()
+	p.await(func(c *assert.CollectT) {
+		_, size := p.files("engine")
+		assert.Less(c, size, int64(4<<20))
+		status, err := admin.Regions{Scheduler: p.kv.Scheduler()}.Status(t.Context())
+		require.NoError(c, err)
+		for _, r := range status {
+			assert.Zero(c, r.Size, "region %d", r.ID)
+		}
+	})
+	t.Log("the space has returned after", time.Since(start).Round(time.Second))
+}
+
+func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
+	p := newPatient(t)
+	require.NoError(t, p.RestartWith(step(t), 3, limited("-n 128")))
+	status, err := p.Status(step(t), 3)
+	require.NoError(t, err)
+	var conns []net.Conn
+	for range 128 {
+		c, err := net.Dial("tcp", status.Store)
+		require.NoError(t, err)
+		conns = append(conns, c)
+	}
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "warning: store 3: it refuses connections")
+	for _, c := range conns {
+		c.Close()
+	}
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+}
+
+func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
+	p := newPatient(t, "--with", "async-log-writes")
+	status, err := p.Status(step(t), 1)
+	require.NoError(t, err)
+	points := admin.FailPoints{Scheduler: p.kv.Scheduler()}
+	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "pause"))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_ = p.kv.Raw().Put(ctx, []byte("k"), []byte("v")) // it starts the sync
+
+	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has waited")
+	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/store/1", `"state_name": "Stuck"`)
+	p.await(func(c *assert.CollectT) {
+		assert.False(c, slices.ContainsFunc(p.regions(c), func(r scheduler.RegionInfo) bool { return r.Leader.StoreID == 1 }))
+	})
+	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "off"))
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+	p.awaitPage(status.Status+"/healthz", "200 OK\nok\n")
+}
+
+func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for 14 seconds: make health, make race")
+	}
+	t.Parallel()
+	c := newCommand(t, "play")
+	c.Stdin = strings.NewReader("put a 1\nleader 1\nput a 1\nsleep 4s\ncut 1\nsleep 10s\nput a 2\nget a\n")
+	require.NoError(t, c.Run(), c.err.String())
+	assert.Equal(t, strings.Repeat("OK\n", 7)+"2\n", c.out.String())
+}

@@ -1,0 +1,602 @@
+// The faults of doc/when-something-breaks.md, and what the view of health says about them. Whole nodes run in virtual time.
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/region"
+	"tinykv/kv/txn/mvcc/memcomparable"
+	"tinykv/scheduler/balance"
+	pd "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
+	scheduler "tinykv/scheduler/server"
+)
+
+// faultTime is how long a fault lasts that ends by itself.
+const faultTime = noticeLimit + 5*time.Second
+
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: make health")
+	}
+}
+
+// scene is an idle cluster with one region and one key.
+type scene struct {
+	*virtualCluster
+	kv               *client.Client
+	leader, follower *machine
+	other            *machine // the second follower
+}
+
+func inScene(t *testing.T, stores int, cfg Config, balancing balance.Options, test func(s *scene)) (log string) {
+	return inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(stores, cfg, balancing)
+		s := &scene{virtualCluster: c}
+		s.kv, _ = c.connect("10.0.2.1", client.Options{})
+		require.NoError(c.t, s.put("k"))
+		time.Sleep(5 * time.Second) // the region hibernates
+		c.awaitHealth()
+		leader, others := c.roles()
+		others = slices.DeleteFunc(others, func(m *machine) bool { return len(m.store().Views()) == 0 })
+		s.leader, s.follower, s.other = leader, others[0], others[1]
+		test(s)
+	})
+}
+
+func (s *scene) put(key string) error {
+	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
+	defer cancel()
+	return s.kv.Raw().Put(ctx, []byte(key), []byte("v"))
+}
+
+// awaitProblem fails the test unless the view of health soon has a problem of this kind, and on the store of m unless that is nil.
+func (c *virtualCluster) awaitProblem(kind string, m *machine) {
+	c.t.Helper()
+	c.await(noticeLimit, func() error {
+		if !slices.ContainsFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == kind && (m == nil || p.Store == m.id()) }) {
+			return fmt.Errorf("no problem %q", kind)
+		}
+		return nil
+	})
+}
+
+func (m *machine) setFree(mib uint64) {
+	m.space.Store(&vfs.DiskUsage{TotalBytes: 100 << 30, AvailBytes: mib << 20})
+}
+
+// freeze makes the disk hang for d, as fsfreeze does. The raft log is synced under a mutex, so fail points stand in for the disk there.
+func (m *machine) freeze(d time.Duration) {
+	end := time.Now().Add(d)
+	m.setOnDisk(func(_ *process, op errorfs.Op) error {
+		if filepath.Base(op.Path) == "PROBE" {
+			time.Sleep(time.Until(end))
+		}
+		return nil
+	})
+	point := "before-write-log"
+	if slices.Contains(m.cfg.With, "async-log-writes") {
+		point = "before-sync-log"
+	}
+	m.pause(point, d)
+}
+
+func (m *machine) pause(point string, d time.Duration) {
+	points := m.store().failPoints
+	require.NoError(m.c.t, points.Enable(point, "pause"))
+	time.AfterFunc(d, points.Clear)
+}
+
+// failWrites makes the writes to some files fail for faultTime.
+func (m *machine) failWrites(pattern string, err error) {
+	end := time.Now().Add(faultTime)
+	m.setOnDisk(func(_ *process, op errorfs.Op) error {
+		if matches, _ := filepath.Match(pattern, filepath.Base(op.Path)); matches && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && time.Now().Before(end) {
+			return err
+		}
+		return nil
+	})
+}
+
+// cutOff cuts the links between a machine and some others.
+func (m *machine) cutOff(d time.Duration, others ...*machine) {
+	for _, other := range others {
+		m.c.network.cut(m.ip, other.ip, d)
+		m.c.network.cut(other.ip, m.ip, d)
+	}
+}
+
+// restartWith kills the store, and changes its disk before the next start.
+func (m *machine) restartWith(change func(disk *vfs.MemFS)) {
+	m.takeDown(time.Second, (*process).kill)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(m.disk)
+}
+
+func (m *machine) copyDisk() *vfs.MemFS {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: m.random})
+}
+
+// flipBit flips a bit of text, in the blob files or the raft log in a directory.
+func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
+	names, err := disk.List(dir)
+	require.NoError(t, err)
+	for _, name := range names {
+		if ext := filepath.Ext(name); ext != ".blob" && ext != ".raftlog" {
+			continue
+		}
+		f, err := disk.OpenReadWrite(disk.PathJoin(dir, name), vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		content, err := io.ReadAll(f)
+		require.NoError(t, err)
+		if i := bytes.Index(content, []byte(text)); i >= 0 {
+			_, err = f.WriteAt([]byte{content[i] ^ 1}, int64(i))
+			require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
+			return
+		}
+		require.NoError(t, f.Close())
+	}
+	t.Fatalf("no file in %s has %q", dir, text)
+}
+
+func (s *scene) addStore() *machine { return s.addMachine(len(s.machines)+1, s.leader.cfg) }
+
+// replace does what the remedy for a broken store says.
+func (s *scene) replace(m *machine) {
+	require.NoError(s.t, s.currentScheduler().DrainStore(m.id()))
+	m.takeDown(time.Hour, (*process).kill)
+	s.addStore()
+	s.machines = slices.DeleteFunc(s.machines, func(o *machine) bool { return o == m })
+}
+
+func (s *scene) restartScheduler(now func() time.Time) {
+	s.stopScheduler()
+	s.schedulerOptions.Now = now
+	s.startScheduler()
+}
+
+func TestViewOfHealthNamesEachFault(t *testing.T) {
+	type repair = func() // nil: the fault ends by itself
+	for _, c := range []struct {
+		fault, kind string
+		inject      func(s *scene) (*machine, repair) // returns the machine that the problem must name, or nil
+	}{
+		{"too many requests", "overloaded", func(s *scene) (*machine, repair) {
+			require.NoError(s.t, s.leader.store().failPoints.Enable(beforeRead, "sleep(1000)"))
+			var calls sync.WaitGroup
+			for range 5 {
+				kv, _ := s.connect("10.0.2.2", client.Options{Batch: true})
+				for range 850 {
+					calls.Go(func() { _, _, _ = kv.Raw().Get(s.ctx, []byte("k")) })
+				}
+			}
+			return s.leader, func() { s.leader.store().failPoints.Clear(); calls.Wait() }
+		}},
+		{"no file descriptors", "disk-error", func(s *scene) (*machine, repair) {
+			s.follower.failWrites("PROBE", syscall.EMFILE)
+			return s.follower, nil
+		}},
+		{"a disk fills", "low-space", func(s *scene) (*machine, repair) {
+			s.follower.setFree(100)
+			return s.follower, func() { s.follower.setFree(500) }
+		}},
+		{"a disk is nearly full", "out-of-space", func(s *scene) (*machine, repair) {
+			s.follower.setFree(25)
+			return s.follower, func() { s.follower.setFree(500) }
+		}},
+		{"a disk is full or fails", "disconnected", func(s *scene) (*machine, repair) {
+			s.follower.failWrites("*.raftlog", errDisk)
+			require.NoError(s.t, s.put("k"))
+			return s.follower, nil
+		}},
+		{"the disk of an idle store hangs", "stuck-disk", func(s *scene) (*machine, repair) {
+			s.follower.freeze(faultTime)
+			return s.follower, nil
+		}},
+		{"one write hangs", "stuck-disk", func(s *scene) (*machine, repair) {
+			s.follower.pause("before-write-data", faultTime)
+			require.NoError(s.t, s.put("k"))
+			return s.follower, nil
+		}},
+		{"a file of the engine is damaged", "damaged-file", func(s *scene) (*machine, repair) {
+			value := append(make([]byte, 300), "Q7#x"...)
+			_, _ = rand.NewChaCha8([32]byte{}).Read(value[:300]) // it gets a blob file, without compression
+			require.NoError(s.t, errors.Join(s.kv.Raw().Put(s.ctx, []byte("k"), value), s.leader.store().membership.data.Write(&engine.Batch{}, engine.Synced)))
+			s.leader.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/engine", "Q7#x") })
+			_, err := s.awaitStart(s.leader).replicas() // only a read finds it
+			require.ErrorIs(s.t, err, engine.ErrCorrupt)
+			return s.leader, func() { s.replace(s.leader) }
+		}},
+		{"the log is damaged", "disconnected", func(s *scene) (*machine, repair) {
+			require.NoError(s.t, s.put("last"))
+			s.awaitConvergence()
+			s.follower.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/raft", "last") })
+			return s.follower, func() { s.replace(s.follower) }
+		}},
+		{"a store has lost its data", "disconnected", func(s *scene) (*machine, repair) {
+			s.follower.restartWith(func(disk *vfs.MemFS) {
+				dir, err := disk.OpenDir("/data")
+				require.NoError(s.t, err)
+				require.NoError(s.t, errors.Join(disk.RemoveAll("/data/engine"), dir.Sync(), dir.Close()))
+			})
+			return s.follower, func() { s.replace(s.follower) }
+		}},
+		{"a store is killed", "disconnected", func(s *scene) (*machine, repair) {
+			s.leader.takeDown(faultTime, (*process).kill)
+			return s.leader, nil
+		}},
+		{"a store is drained, and no other has room", "offline-peer", func(s *scene) (*machine, repair) {
+			require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
+			return s.follower, func() { require.NoError(s.t, s.currentScheduler().UndrainStore(s.follower.id())) }
+		}},
+		{"two stores of three are killed", "no-majority", func(s *scene) (*machine, repair) {
+			s.follower.takeDown(faultTime, (*process).kill)
+			s.other.takeDown(faultTime, (*process).kill)
+			return nil, nil
+		}},
+		{"all machines lose power", "no-majority", func(s *scene) (*machine, repair) {
+			for _, m := range s.machines {
+				m.takeDown(faultTime, (*process).losePower)
+			}
+			return nil, nil
+		}},
+		{"a leader is cut off", "down-peer", func(s *scene) (*machine, repair) {
+			s.leader.cutOff(faultTime, s.follower, s.other)
+			return s.leader, nil
+		}},
+		{"one direction of one link fails", "down-peer", func(s *scene) (*machine, repair) {
+			s.network.cut(s.follower.ip, s.leader.ip, faultTime)
+			return s.follower, nil
+		}},
+		{"no store reaches another", "no-leader", func(s *scene) (*machine, repair) {
+			s.leader.cutOff(faultTime, s.follower, s.other)
+			s.follower.cutOff(faultTime, s.other)
+			return nil, nil
+		}},
+		{"a store doesn't reach the scheduler", "disconnected", func(s *scene) (*machine, repair) {
+			s.network.cut(s.follower.ip, schedulerIP, faultTime)
+			return s.follower, nil
+		}},
+		{"a replica can't be added", "slow-operator", func(s *scene) (*machine, repair) {
+			s.leader.pause("before-stream", faultTime)
+			s.moveTo(s.follower, s.awaitStart(s.addStore()))
+			return nil, nil
+		}},
+		{"a clock jumps ahead", "clock-offset", func(s *scene) (*machine, repair) { return nil, s.jump(time.Hour) }},
+		{"a clock jumps back", "clock-offset", func(s *scene) (*machine, repair) { return nil, s.jump(-time.Hour) }},
+		{"the scheduler stops", "no-scheduler", func(s *scene) (*machine, repair) {
+			s.stopScheduler()
+			return s.leader, s.startScheduler
+		}},
+		{"the scheduler loses its data", "no-region", func(s *scene) (*machine, repair) {
+			s.loseSchedulerRecords()
+			s.startScheduler()
+			return nil, nil
+		}},
+	} {
+		t.Run(c.fault, func(t *testing.T) {
+			if c.kind == "overloaded" {
+				skipIfShort(t)
+			}
+			log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+				start := time.Now()
+				m, repair := c.inject(s)
+				s.awaitProblem(c.kind, m)
+				t.Logf("named after %v:\n%v", time.Since(start), s.health())
+				time.Sleep(2 * time.Second) // for the log
+				if repair != nil {
+					repair()
+				} else {
+					time.Sleep(time.Until(start.Add(faultTime)))
+				}
+				s.awaitHealth()
+			})
+			if c.kind != "no-scheduler" && c.kind != "no-region" { // the first has its own line, and the second ends at once
+				assert.Contains(t, log, "msg=problem process=scheduler kind="+c.kind)
+			}
+		})
+	}
+}
+
+// jump moves the scheduler's clock, and returns a function that sets it right.
+func (s *scene) jump(by time.Duration) func() {
+	var offset atomic.Int64
+	s.restartScheduler(func() time.Time { return time.Now().Add(time.Duration(offset.Load())) })
+	s.awaitHealth()
+	offset.Store(int64(by))
+	return func() { offset.Store(0) }
+}
+
+// awaitStart waits until the scheduler has heard from a store that starts.
+func (s *scene) awaitStart(m *machine) *machine {
+	time.Sleep(2 * time.Second)
+	require.NotNil(s.t, m.store())
+	return m
+}
+
+// moveTo starts to move the replica of the first region.
+func (s *scene) moveTo(from, to *machine) {
+	id := s.regions()[0].Region.ID
+	_, err := s.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
+		return state.Balancer.MoveReplica(state.Cluster, id, from.id(), to.id(), state.Now)
+	})
+	require.NoError(s.t, err)
+}
+
+// awaitStores waits until the voters of the first region are on these machines, and it has no learner.
+func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
+	s.t.Helper()
+	s.await(limit, func() error {
+		r := s.regions()[0]
+		lacks := func(m *machine) bool { _, has := r.Region.PeerOn(m.id()); return !has }
+		if len(r.Learners) > 0 || len(r.Region.Peers) != len(machines) || slices.ContainsFunc(machines, lacks) {
+			return fmt.Errorf("the region is %+v", r)
+		}
+		return nil
+	})
+}
+
+func TestHealthzOfAStoreHasWhatTheSchedulerSees(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.follower.cutOff(time.Hour, s.leader, s.other)
+		time.Sleep(noticeLimit)
+		for m, want := range map[*machine]int{s.follower: http.StatusServiceUnavailable, s.leader: http.StatusOK} {
+			w := httptest.NewRecorder()
+			m.node().healthz(w, nil)
+			assert.Equal(s.t, want, w.Code, w.Body)
+		}
+	})
+}
+
+func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.other.cutOff(time.Hour, s.leader) // so the follower's vote decides whether the write survives
+		s.leader.pause("before-write-data", time.Minute)
+		s.running.Go(func() { _ = s.put("last") })
+		time.Sleep(100 * time.Millisecond)
+		s.follower.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/raft", "last") })
+		time.Sleep(5 * time.Second)
+		_, err := s.follower.replicas()
+		assert.ErrorContains(s.t, err, ReplaceAdvice)
+	})
+}
+
+func TestFollowerThatHasLostAcknowledgedEntriesGetsThemAgain(t *testing.T) {
+	for _, writes := range []int{1, 100} { // with many, it needs a snapshot
+		inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
+			old := s.follower.copyDisk()
+			for i := range writes {
+				require.NoError(s.t, s.put(fmt.Sprint(i)))
+			}
+			s.awaitConvergence()
+			s.follower.restartWith(func(*vfs.MemFS) { s.follower.disk = old })
+			s.await(noticeLimit, s.checkConverged)
+			s.other.takeDown(time.Hour, (*process).kill)
+			assert.NoError(s.t, s.put("k"))
+		})
+	}
+}
+
+func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
+	skipIfShort(t)
+	for name, fail := range map[string]func(s *scene, m *machine){
+		"killed":  func(_ *scene, m *machine) { m.takeDown(time.Hour, (*process).kill) },
+		"cut off": func(s *scene, m *machine) { m.cutOff(time.Hour, s.leader, s.follower, s.other) },
+		"stuck":   func(_ *scene, m *machine) { m.freeze(2 * time.Minute) },
+		"full":    func(_ *scene, m *machine) { m.setFree(25) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+				target := s.awaitStart(s.addStore())
+				fail(s, target)
+				require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
+				time.Sleep(time.Second)
+				spare := s.awaitStart(s.addStore())
+				require.Len(s.t, s.regions()[0].Learners, 1)
+				s.awaitStores(45*time.Second, s.leader, s.other, spare)
+				time.Sleep(80 * time.Second) // a pause must end before the test does
+			})
+		})
+	}
+}
+
+// The old copy of the store's directory has no peer of the region, and the leader's messages can't create one.
+func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
+		m := s.awaitStart(s.addStore())
+		empty := m.copyDisk()
+		s.moveTo(s.follower, m)
+		s.awaitStores(noticeLimit, s.leader, s.other, m)
+		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
+		m.restartWith(func(*vfs.MemFS) { m.disk = empty })
+		s.awaitProblem("down-peer", m)
+		s.awaitHealth()
+	})
+}
+
+func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		spare := s.addStore()
+		spare.setFree(200) // of a large disk
+		s.leader.setFree(100)
+		s.awaitProblem("low-space", s.leader)
+		s.awaitStores(0, s.leader, s.follower, s.other)
+		s.leader.setFree(25)
+		s.awaitStores(noticeLimit, spare, s.follower, s.other)
+	})
+}
+
+func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
+	skipIfShort(t)
+	for _, with := range [][]string{nil, {"async-log-writes"}} {
+		for _, idle := range []bool{false, true} {
+			t.Run(fmt.Sprint(with, " idle ", idle), func(t *testing.T) {
+				inScene(t, 3, Config{With: with}, balance.Options{}, func(s *scene) {
+					s.splitAt("a", "b", "c", "d", "e")
+					leaders := func() (n int) {
+						for _, r := range s.regions() {
+							if r.Leader.StoreID == s.leader.id() {
+								n++
+							}
+						}
+						return n
+					}
+					s.leader.freeze(2 * time.Minute) // longer than the balancer leaves new leaders alone
+					if !idle {
+						_ = s.put("k") // it may be undetermined
+						require.NoError(s.t, s.put("k"), "the others elect a leader before the scheduler knows")
+					}
+					s.awaitProblem(cluster.StuckDisk, s.leader)
+					for range 80 {
+						time.Sleep(time.Second)
+						require.Zero(s.t, leaders())
+					}
+					time.Sleep(time.Minute)
+					assert.NotZero(s.t, leaders(), "after the disk has recovered")
+				})
+			})
+		}
+	}
+}
+
+func (s *scene) splitAt(keys ...string) {
+	var encoded [][]byte
+	for _, key := range keys {
+		encoded = append(encoded, memcomparable.Encode([]byte(key)))
+	}
+	_, _, err := s.kv.Scheduler().SplitRegions(s.ctx, encoded)
+	require.NoError(s.t, err)
+	s.awaitConvergence()
+}
+
+func TestHibernatingLeaderThatIsCutOffStepsDown(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.leader.cutOff(time.Hour, s.follower, s.other)
+		time.Sleep(3 * time.Second)
+		assert.False(s.t, s.leader.store().Views()[0].Leads())
+		assert.NoError(s.t, s.put("k"))
+	})
+}
+
+// The scheduler repeats an order less and less often. If each one only woke the leader, the step would never be done.
+func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		r := s.regions()[0].Region
+		peer, _ := r.PeerOn(s.follower.id())
+		assert.NoError(s.t, s.leader.store().execute(s.ctx, pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.Remove, Peer: peer}))
+	})
+}
+
+func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{RegionMaxKeys: 30}, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}, func(s *scene) {
+		for i := range 100 {
+			require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set(fmt.Append(nil, i), []byte("v")) }))
+		}
+		versions := func() (all []uint64) {
+			time.Sleep(90 * time.Second)
+			for _, r := range s.regions() {
+				all = append(all, r.Region.Epoch.Version)
+			}
+			return all
+		}
+		assert.Equal(s.t, versions(), versions())
+	})
+}
+
+func TestSpaceAndSizesFollowDeletions(t *testing.T) {
+	skipIfShort(t)
+	const pairs, valueBytes = 800, 16 << 10
+	key := func(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
+	inTxn := func(s *scene, from, to int, change func(x *client.Txn, key []byte) error) {
+		require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) (err error) {
+			for i := from; i < to; i++ {
+				err = errors.Join(err, change(x, key(i)))
+			}
+			return err
+		}))
+	}
+	for _, c := range []struct {
+		name string
+		txn  bool
+		left int // pairs
+	}{{"a range", false, 0}, {"half of a range", false, pairs / 2}, {"transactions", true, 0}, {"half by transactions", true, pairs / 2}} {
+		t.Run(c.name, func(t *testing.T) {
+			inScene(t, 3, Config{}, balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second}, func(s *scene) {
+				random := rand.NewChaCha8([32]byte{})
+				value := func() []byte { v := make([]byte, valueBytes); _, _ = random.Read(v); return v }
+				for i := 0; i < pairs && c.txn; i += 100 {
+					inTxn(s, i, i+100, func(x *client.Txn, key []byte) error { return x.Set(key, value()) })
+				}
+				for i := 0; i < pairs && !c.txn; i++ {
+					require.NoError(s.t, s.kv.Raw().Put(s.ctx, key(i), value()))
+				}
+				s.splitAt(string(key(pairs * 3 / 4)))
+				time.Sleep(noticeLimit)
+				require.Len(s.t, s.regions(), 2)
+
+				if c.txn {
+					inTxn(s, c.left, pairs, (*client.Txn).Delete)
+					time.Sleep(time.Second)
+					now, err := s.kv.Begin(s.ctx)
+					require.NoError(s.t, err)
+					_, err = s.kv.CollectGarbage(s.ctx, now.StartTS())
+					require.NoError(s.t, err)
+				} else {
+					require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
+				}
+				s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
+				if c.left == 0 {
+					time.Sleep(time.Minute)
+					assert.Len(s.t, s.regions(), 1, "empty regions merge")
+				}
+			})
+		})
+	}
+}
+
+// checkSizes returns an error if all regions together, or the files of an engine, are larger than limit.
+func (s *scene) checkSizes(limit uint64) error {
+	sizes := []uint64{0}
+	for _, r := range s.regions() {
+		sizes[0] += r.ApproximateSize
+	}
+	for _, m := range s.machines {
+		stats, err := m.store().membership.data.(*pebble.Engine).Stats()
+		if err != nil {
+			return err
+		}
+		sizes = append(sizes, stats.DiskBytes)
+	}
+	if slices.Max(sizes) > limit {
+		return fmt.Errorf("the regions and the engines have %v bytes, want at most %d", sizes, limit)
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+// Deleted data. To an LSM tree a deletion is one more write: the old pairs stay on the disk, and in the engine's estimates, until a
+// compaction meets both. An idle store never compacts. So the store watches the deletions that it applies, and compacts where they
+// are many, as TiKV's check for tombstones does.
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+)
+
+const (
+	// reclaimInterval is the time between two rounds of compactions. Each may flush the memory table.
+	reclaimInterval = 15 * time.Second
+	// A region is compacted when 1/deletedShare of its keys are deleted. So a deletion pays for rewriting only a few other pairs.
+	deletedShare = 4
+	// minReclaimBytes is the size of the smallest range that is worth a compaction.
+	minReclaimBytes = 1 << 20
+	// maxDeletedKeys is the size of the sample of deleted keys.
+	maxDeletedKeys = 1 << 14
+)
+
+// watchedEngine is an engine that remembers what is deleted in it.
+type watchedEngine struct {
+	engine.Engine
+
+	mu      sync.Mutex // guards deleted
+	deleted deletions
+}
+
+// deletions is what was deleted during one round.
+type deletions struct {
+	ranges []deletedRange
+	count  uint64   // of single keys
+	keys   [][]byte // a sample of them: one of 1<<shift
+	shift  int
+}
+
+// deletedRange is a range of a column family in which much is deleted.
+type deletedRange struct {
+	cf    engine.CF
+	keys  region.Range
+	bytes uint64 // in the engine, with the deleted pairs
+}
+
+// Write implements engine.Engine.
+func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
+	for op := range b.Ops() {
+		switch {
+		case op.Kind == engine.OpDeleteRange:
+			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)}) // before a snapshot fills it again
+			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
+		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta: // most locks never reach the disk
+			e.note(func(all *deletions) { all.addKey(op.Key) })
+		}
+	}
+	return e.Engine.Write(b, d)
+}
+
+func (e *watchedEngine) note(change func(*deletions)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	change(&e.deleted)
+}
+
+func (e *watchedEngine) measure(cf engine.CF, keys region.Range) deletedRange {
+	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // after an error nothing is compacted
+	return deletedRange{cf, keys, size}
+}
+
+func (d *deletions) addKey(key []byte) {
+	if d.count++; d.count%(1<<d.shift) != 0 {
+		return
+	}
+	if d.keys = append(d.keys, bytes.Clone(key)); len(d.keys) == maxDeletedKeys {
+		for i := range maxDeletedKeys / 2 {
+			d.keys[i] = d.keys[2*i+1]
+		}
+		d.keys, d.shift = d.keys[:maxDeletedKeys/2], d.shift+1
+	}
+}
+
+// countIn returns about how many single keys of a range were deleted. The sample must be sorted.
+func (d *deletions) countIn(keys region.Range) uint64 {
+	from, _ := slices.BinarySearchFunc(d.keys, keys.Start, bytes.Compare)
+	to := len(d.keys)
+	if len(keys.End) > 0 {
+		to, _ = slices.BinarySearchFunc(d.keys, keys.End, bytes.Compare)
+	}
+	return uint64(to-from) << d.shift
+}
+
+// tombstones counts the deleted keys of a region since its last compaction.
+type tombstones struct {
+	count uint64
+	limit uint64 // at this count the region's size is estimated again
+}
+
+// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. Then it calls resized for each region there,
+// and says whether it was compacted.
+func (n *Node) reclaimSpace(ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool)) {
+	warnings := &repeatedWarning{log: n.cfg.Logger}
+	for counts := map[uint64]tombstones{}; every(ctx, reclaimInterval); {
+		var d deletions
+		e.note(func(all *deletions) { d, *all = *all, deletions{} })
+		counts = e.addSparseRegions(&d, views(), counts)
+		for _, r := range d.ranges {
+			if p, ok := e.Engine.(*pebble.Engine); ok && r.bytes >= minReclaimBytes { // badger can't compact a range
+				warnings.warn(ctx, "cannot compact deleted data", p.Compact(ctx, r.cf, r.keys.Start, r.keys.End))
+			}
+		}
+		for _, v := range views() {
+			touched, compacted := false, false
+			for _, r := range d.ranges {
+				if r.keys.Overlaps(v.Region.Range) {
+					touched, compacted = true, compacted || r.bytes >= minReclaimBytes
+				}
+			}
+			if touched {
+				resized(&v, compacted)
+			}
+		}
+	}
+}
+
+// measureAgain replaces the size of a region after deletions. A scan is exact, and costs less than the compaction before it.
+func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, compacted bool, limits splitLimits) {
+	s.sizes.forget(v.Region.ID)
+	if compacted && v.Leads() {
+		ctx, cancel := context.WithTimeout(ctx, splitLimit)
+		defer cancel()
+		_, _ = s.scanForSplit(ctx, v, limits) // after an error the engine's estimate counts
+	}
+}
+
+// addSparseRegions adds the regions that have lost many single keys to d.ranges. It returns the counts of the other regions.
+func (e *watchedEngine) addSparseRegions(d *deletions, views []replica.View, before map[uint64]tombstones) map[uint64]tombstones {
+	slices.SortFunc(d.keys, bytes.Compare)
+	counts := map[uint64]tombstones{}
+	for i := range views {
+		r := &views[i].Region
+		t := before[r.ID]
+		if t.count += d.countIn(r.Range); t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
+			continue
+		}
+		if t.count >= t.limit {
+			size, _ := estimateSize(e, r.Range) // the compaction reports the same error
+			t.limit = size.keys / deletedShare
+		}
+		if t.count < t.limit {
+			counts[r.ID] = t
+			continue
+		}
+		for _, cf := range engine.ClientCFs {
+			d.ranges = append(d.ranges, e.measure(cf, r.Range))
+		}
+	}
+	return counts
+}
