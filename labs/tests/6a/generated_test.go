@@ -105,6 +105,9 @@ func TestGeneratedElections(t *testing.T) {
 		if !t.OneIn(4) {
 			c.stand(c.nodes(1, 2))
 		}
+		if t.OneIn(2) && c.hosts[1].leader { // it learns of the new term without a vote
+			c.replicate(c.nodes(2, 1), 2)
+		}
 		for range t.Steps(6) {
 			kind, first, n := t.IntN(8), t.IntN(2), t.IntN(6)
 			g := c.nodes(1+first, 2-first)

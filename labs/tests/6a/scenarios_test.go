@@ -281,6 +281,8 @@ func TestLateSnapshotDoesNoHarm(t *testing.T) {
 		late := slices.Clone(c.sent[behind.id][len(entries):])
 		c.flying = nil
 		c.repeat(entries[first:])
+		behind.tick()
+		c.round(group{leader, behind}) // the leader has the replies before it sends the snapshot again
 		c.agree(group{leader, behind})
 		c.propose(leader, 1)
 		c.replicate(group{leader, behind}, 1+t.IntN(4))
