@@ -13,7 +13,9 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"io"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -24,6 +26,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/sim/workload"
 	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/play"
 )
 
 var rounds = flag.Int("rounds", 6, "number of faults in TestChaos")
@@ -71,8 +74,10 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 
 	last, random, faults := newClient(rawClients+txnClients), rand.New(rand.NewPCG(*seed, 7)), map[string]int{}
 	points := &failPoints{FailPoints: admin.FailPoints{Scheduler: last.KV.Scheduler()}, cluster: c, dir: dir, client: last, random: random}
+	woken := map[string]int{}
 	for round := range *rounds {
 		time.Sleep(chaosFault)
+		countWoken(t, c, woken)
 		if round%2 == 0 {
 			faults[injectFault(t, c, random)]++
 		} else {
@@ -87,11 +92,27 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 
 	require.NoError(t, last.ReadAll(step(t))) // whatever was acknowledged is still there
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
+	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
+	assert.False(t, *rounds >= 10 && len(woken) < 3, "reads, prewrites and requests for locks must have waited in the stores")
 	assert.GreaterOrEqual(t, history.Counts()["raw calls done"], 50**rounds, "too few calls to show anything")
 	assert.NoError(t, history.Check(dir), "go test -artifacts keeps the files; run it again with -seed %d", *seed)
 	for _, kv := range bank {
 		t.Logf("%d transfers, %d of unknown outcome", kv.committed, kv.unknown)
 		kv.assertTransfers(t)
+	}
+}
+
+// countWoken counts the stores in which each kind of request has waited for a lock. A store forgets that when it is killed.
+func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
+	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
+	for _, s := range c.List(t.Context()) {
+		if resp, err := web.Get("http://" + s.Status.Status + "/metrics"); err == nil {
+			metrics, _ := io.ReadAll(resp.Body)
+			resp.Body.Close()
+			for _, kind := range workload.WokenRequests(string(metrics)) {
+				woken[kind]++
+			}
+		}
 	}
 }
 

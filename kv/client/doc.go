@@ -16,7 +16,7 @@
 // A request carries the epoch of the cached region. If that is out of date, the store refuses the request and returns the change:
 // epoch_not_match has the current regions, not_leader has the leader. So a request usually takes one round trip, and the client
 // needs the scheduler only on a cache miss. While the scheduler doesn't respond, outdated regions and addresses are
-// used.
+// used. The client leaves a leader that hangs within a second after the election of the next one (hanging_leader.go).
 //
 // # Invariants
 //

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -41,6 +43,7 @@ const coverageRuns = 100
 var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
 	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done", "old reads failed",
+	"woken read", "woken prewrite", "woken lock",
 }
 
 func TestWholeNodes(t *testing.T) {
@@ -96,7 +99,21 @@ func (s *simulation) run() {
 		}
 	}
 	s.log.Info("the faults have ended")
+	s.logWaits()
 	s.checkRecovery(random)
+}
+
+// logWaits logs which kinds of requests have waited for a lock and were woken, in the stores that run now.
+func (s *simulation) logWaits() {
+	for _, m := range s.machines {
+		if n := m.node(); n != nil {
+			metrics := httptest.NewRecorder()
+			promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}).ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
+			for _, kind := range workload.WokenRequests(metrics.Body.String()) {
+				s.log.Info("woken "+kind, "process", m.ip)
+			}
+		}
+	}
 }
 
 // startRandomCluster starts a cluster whose limits are so small that a short run reaches them.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -26,6 +27,8 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// attemptTimeout limits one attempt, so that a scheduler that hangs doesn't use up the deadline.
 	attemptTimeout = 3 * time.Second
+	// hedgeDelay is how long the search for the leader waits for one address before it also asks the next.
+	hedgeDelay = 100 * time.Millisecond
 	// The pause between attempts doubles from minBackoff to maxBackoff.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
@@ -53,7 +56,8 @@ type Client struct {
 	opts       Options
 	timestamps *batcher
 	follower   sync.WaitGroup
-	ctx        context.Context // ends with Close
+	checks     singleflight.Group // by address: see watch
+	ctx        context.Context    // ends with Close
 	close      context.CancelFunc
 
 	mu        sync.Mutex // guards the fields below
@@ -139,21 +143,27 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	pd, h, err := c.leaderClient(ctx)
+	pd, h, leader, err := c.leaderClient(ctx)
 	if err != nil {
 		return err
 	}
-	return try(ctx, pd, h)
+	limited, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	defer c.watch(leader, giveUp)()
+	if err = try(limited, pd, h); err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return status.Errorf(codes.Unavailable, "the scheduler at %s doesn't respond", leader)
+	}
+	return err
 }
 
-// leaderClient returns a client of the leader. It looks for the leader if it is unknown.
-func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.RequestHeader, error) {
+// leaderClient returns a client of the leader, and its address. It looks for the leader if it is unknown.
+func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.RequestHeader, string, error) {
 	c.mu.Lock()
 	leader, id := c.leader, c.clusterID
 	c.mu.Unlock()
 	if leader == "" {
 		if _, err := c.discover(ctx); err != nil {
-			return nil, nil, err
+			return nil, nil, "", err
 		}
 		c.mu.Lock()
 		leader, id = c.leader, c.clusterID
@@ -161,35 +171,46 @@ func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.Request
 	}
 	conn, err := c.connect(leader)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, "", err
 	}
-	return pdpb.NewPDClient(conn), &pdpb.RequestHeader{ClusterId: id}, nil
+	return pdpb.NewPDClient(conn), &pdpb.RequestHeader{ClusterId: id}, leader, nil
 }
 
-// discover asks the known addresses, one after the other, for the members and the leader. An address that fails moves to the end
-// of the list, because it may hang again.
+// discover asks the known addresses for the members and the leader, until one responds. It asks the next one when an address has
+// failed or has been silent for hedgeDelay. The address that has responded is the first next time.
 func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error) {
 	c.mu.Lock()
 	addrs := slices.Clone(c.addrs)
 	c.mu.Unlock()
+	type answer struct {
+		addr string
+		res  *pdpb.GetMembersResponse
+		err  error
+	}
+	answers := make(chan answer, len(addrs))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var last error
-	for _, addr := range addrs {
-		res, err := c.membersAt(ctx, addr)
-		if err != nil {
-			last = err
-			c.askLast(addr)
-			continue
+	for asked, failed := 0, 0; failed < len(addrs); {
+		var silent <-chan time.Time
+		if asked < len(addrs) {
+			addr := addrs[asked]
+			go func() {
+				res, err := c.membersAt(ctx, addr)
+				answers <- answer{addr, res, err}
+			}()
+			asked, silent = asked+1, time.After(hedgeDelay)
 		}
-		return res, c.updateMembers(addr, res)
+		select {
+		case <-silent:
+		case a := <-answers:
+			if a.err == nil {
+				return a.res, c.updateMembers(a.addr, a.res)
+			}
+			failed, last = failed+1, a.err
+		}
 	}
 	return nil, last
-}
-
-func (c *Client) askLast(addr string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.addrs = slices.DeleteFunc(c.addrs, func(a string) bool { return a == addr })
-	c.addrs = append(c.addrs, addr)
 }
 
 func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersResponse, error) {
@@ -220,6 +241,7 @@ func (c *Client) updateMembers(addr string, res *pdpb.GetMembersResponse) error 
 		return fmt.Errorf("%w: %d at %s instead of %d", ErrOtherCluster, id, addr, c.clusterID)
 	}
 	c.clusterID = id
+	c.addrs = slices.Insert(slices.DeleteFunc(c.addrs, func(a string) bool { return a == addr }), 0, addr)
 	c.setMembers(res.GetMembers())
 	c.leader = ""
 	for _, u := range res.GetLeader().GetClientUrls() {

@@ -12,7 +12,8 @@
 //	             ▼
 //	         response, or a permanent error
 //
-// It also asks for the members every few seconds, so all schedulers can be replaced while it runs.
+// It also asks for the members every few seconds, so all schedulers can be replaced while it runs. While an attempt takes long,
+// it asks twice a second, and leaves a leader that hangs as soon as the others have elected a new one.
 //
 // Timestamps are requested in batches: callers that wait during a request share the next one, on one stream. So their
 // rate is not limited by the round trip time.

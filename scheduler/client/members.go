@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tinykv/proto/pdpb"
@@ -25,6 +26,38 @@ func (c *Client) followMembers() {
 		_, _ = c.discover(ctx) // calls report a failure
 		cancel()
 	}
+}
+
+// checkInterval is how long an attempt takes before the client checks who leads, and the time between two checks.
+const checkInterval = 500 * time.Millisecond
+
+// watch calls giveUp when the members name another leader, or after attemptTimeout, unless stop is called first. So an attempt at a
+// scheduler that hangs ends soon after the election, and an attempt at a slow one has its full time.
+func (c *Client) watch(leader string, giveUp func()) (stop func()) {
+	var stopped atomic.Bool
+	deadline := time.Now().Add(attemptTimeout)
+	timer := time.AfterFunc(checkInterval, func() {
+		for replaced := any(false); !stopped.Load() && c.ctx.Err() == nil; {
+			if replaced.(bool) || !time.Now().Before(deadline) {
+				giveUp()
+				return
+			}
+			replaced, _, _ = c.checks.Do(leader, func() (any, error) { return c.replaced(leader), nil })
+		}
+	})
+	return func() { timer.Stop(); stopped.Store(true) }
+}
+
+// replaced reports whether the members name another leader. If not, it returns after checkInterval.
+func (c *Client) replaced(leader string) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
+	defer cancel()
+	res, err := c.discover(ctx)
+	if err == nil && !slices.ContainsFunc(res.GetLeader().GetClientUrls(), func(url string) bool { return hostPort(url) == leader }) {
+		return true
+	}
+	<-ctx.Done()
+	return false
 }
 
 // setMembers replaces the addresses of former members. Those from Options stay: they may be other names of members. The addresses

@@ -5,7 +5,6 @@ package client
 import (
 	"context"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -156,6 +155,7 @@ func (b *batcher) nextBatch() []timestampRequest {
 type tsoStream struct {
 	tso    grpc.BidiStreamingClient[pdpb.TsoRequest, pdpb.TsoResponse]
 	header *pdpb.RequestHeader
+	leader string
 	cancel context.CancelFunc
 }
 
@@ -166,9 +166,7 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 			return Timestamp{}, err
 		}
 	}
-	// The scheduler may hang.
-	timer := time.AfterFunc(attemptTimeout, s.cancel)
-	defer timer.Stop()
+	defer c.watch(s.leader, s.cancel)()
 	if err := s.tso.Send(&pdpb.TsoRequest{Header: s.header, Count: count}); err != nil {
 		_, err = s.tso.Recv() // Recv returns the reason
 		return Timestamp{}, streamError(err)
@@ -188,19 +186,18 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 func (s *tsoStream) open(c *Client) error {
 	findCtx, done := context.WithTimeout(c.ctx, attemptTimeout)
 	defer done()
-	pd, header, err := c.leaderClient(findCtx)
+	pd, header, leader, err := c.leaderClient(findCtx)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
-	timer := time.AfterFunc(attemptTimeout, cancel)
-	defer timer.Stop()
+	defer c.watch(leader, cancel)()
 	tso, err := pd.Tso(ctx)
 	if err != nil {
 		cancel()
 		return streamError(err)
 	}
-	s.tso, s.header, s.cancel = tso, header, cancel
+	s.tso, s.header, s.leader, s.cancel = tso, header, leader, cancel
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -234,4 +235,12 @@ func (t *transaction) write(ctx context.Context, key string) error {
 	}
 	t.record.Ops = append(t.record.Ops, op)
 	return t.Set([]byte(key), fmt.Appendf(value, "%9d", op.Values[0]))
+}
+
+// WokenRequests returns the kinds of requests that have waited for a lock until it was released, according to the text of a store's
+// metrics: read, prewrite, lock.
+func WokenRequests(metrics string) []string {
+	return slices.DeleteFunc([]string{"read", "prewrite", "lock"}, func(kind string) bool {
+		return !strings.Contains(metrics, fmt.Sprintf(`tinykv_lock_waits_total{outcome="released",request=%q}`, kind))
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"tinykv/kv/client"
 	"tinykv/kv/sys/launcher"
@@ -31,6 +32,7 @@ type system struct {
 	getStale func(c int, key []byte) error // reads one member's local state; nil if not supported
 	// transact writes keys in one transaction, after reading them if w says so. It reports false after a write conflict.
 	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
+	etcd     []*clientv3.Client // nil for our stores
 }
 
 // load writes all keys.

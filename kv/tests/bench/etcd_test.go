@@ -119,6 +119,7 @@ func startEtcd(b *testing.B) *system {
 	sys.transact = func(c int, w workload, keys [][]byte) (bool, error) {
 		return etcdTransact(ctx, clients[c%connections], w, keys)
 	}
+	sys.etcd = clients
 	sys.load(b)
 	return sys
 }

@@ -90,7 +90,7 @@ func BenchmarkTransactions(b *testing.B) {
 						if m.mode == client.OnePhase && w.keys > 1 {
 							continue // keys of two regions can't commit in one phase
 						}
-						t.measureTransactions(b, round, m.name, w, clients, all, &system{transact: transactWith(ctx, c, m.mode)})
+						t.measureTransactions(b, round, m.name, w, clients, all, &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)})
 					}
 				}
 			}
@@ -148,6 +148,7 @@ func (t *table) measureTransactions(b *testing.B, round int, name string, w work
 			choose[c] = w.chooser(c, all)
 		}
 		var aborts atomic.Int64
+		servers, own := cpuOf(b, s.pids), ownCPU()
 		p := run(b, clients, func(c, _ int) error {
 			committed, err := s.transact(c, w, choose[c]())
 			if !committed {
@@ -157,6 +158,8 @@ func (t *table) measureTransactions(b *testing.B, round int, name string, w work
 		})
 		p.aborted = float64(aborts.Load()) / float64(b.N)
 		b.ReportMetric(100*p.aborted, "aborted-%")
+		b.ReportMetric(micros(ownCPU()-own)/float64(b.N), "client-cpu-µs") // with our scheduler
+		b.ReportMetric(micros(cpuOf(b, s.pids)-servers)/float64(b.N), "servers-cpu-µs")
 		t.row(name, w.String(), clients).paces[round] = p
 	})
 }

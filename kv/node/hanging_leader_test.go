@@ -1,0 +1,67 @@
+// How long clients need to leave a leader that hangs. To its clients and peers, a paused process is one whose packets don't arrive.
+
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/scheduler/balance"
+)
+
+func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
+	key := []byte("k")
+	calls := map[string]func(context.Context, *client.Client) error{
+		"get": func(ctx context.Context, kv *client.Client) error { _, _, err := kv.Raw().Get(ctx, key); return err },
+		"put": func(ctx context.Context, kv *client.Client) error { return kv.Raw().Put(ctx, key, nil) },
+		"lock": func(ctx context.Context, kv *client.Client) error {
+			own := fmt.Appendf(nil, "%p %d", kv, time.Now().UnixNano())
+			return kv.Run(ctx, func(x *client.Txn) error { return x.LockKeys(ctx, own) })
+		},
+	}
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.start(3, Config{}, balance.Options{})
+		pause, succeeded, clients := time.Now().Add(5*time.Second), make(chan time.Time), 0
+		for name, call := range calls {
+			for _, deadline := range []time.Duration{time.Second, 20 * time.Second} {
+				for _, batch := range []bool{false, true} {
+					clients++
+					kv, _ := c.connect(fmt.Sprint("10.0.2.", clients), client.Options{Batch: batch})
+					require.NoError(c.t, call(c.ctx, kv))
+					go func() {
+						time.Sleep(time.Until(pause) + time.Millisecond)
+						for err := assert.AnError; err != nil && time.Since(pause) < time.Minute; {
+							ctx, cancel := context.WithTimeout(c.ctx, deadline)
+							err = call(ctx, kv)
+							cancel()
+						}
+						c.t.Logf("%s, deadline %v, batch %t: the first success comes %v after the pause", name, deadline, batch, time.Since(pause))
+						succeeded <- time.Now()
+					}()
+				}
+			}
+		}
+		time.Sleep(time.Until(pause))
+		leader, followers := c.roles()
+		c.network.isolate(leader.ip, time.Hour)
+		leads := func(m *machine) bool {
+			return slices.ContainsFunc(m.store().Views(), func(v replica.View) bool { return v.Leads() })
+		}
+		for !slices.ContainsFunc(followers, leads) && time.Since(pause) < time.Minute {
+			time.Sleep(10 * time.Millisecond)
+		}
+		elected := time.Now()
+		c.t.Logf("the election ends %v after the pause", elected.Sub(pause))
+		for range clients {
+			assert.Less(c.t, (<-succeeded).Sub(elected), 3*time.Second/2, "from the election to a client's first success")
+		}
+	})
+}

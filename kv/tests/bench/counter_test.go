@@ -1,0 +1,178 @@
+// One counter that all clients increment: the worst case for transactions.
+
+package bench
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"tinykv/kv/client"
+)
+
+var (
+	counterClients = []int{1, 64, 300}
+	counterTime    = flag.Duration("counter-time", 3*time.Second, "how long the clients of BenchmarkCounter begin increments")
+	errOver        = errors.New("the run is over")
+)
+
+// An increment adds 1 to the key for client c, and returns the new value. It calls attempt whenever it begins or begins again, and
+// gives up if that fails.
+type increment func(ctx context.Context, c int, key string, attempt func() error) (int, error)
+
+// BenchmarkCounter measures increments of one key with three replicas. An optimistic increment is repeated until it commits. A
+// pessimistic one takes a lock first: ours, or etcd's concurrency.Mutex. At the end it prints the medians of all rounds as the table
+// that doc/measurements.md has.
+func BenchmarkCounter(b *testing.B) {
+	var t table
+	for round := range *rounds {
+		b.Run(fmt.Sprintf("%d/etcd", round+1), func(b *testing.B) {
+			etcd := startEtcd(b).etcd
+			t.measureCounter(b, round, "etcd, optimistic", etcdSwap(etcd))
+			t.measureCounter(b, round, "etcd, pessimistic", etcdLocked(b, etcd))
+		})
+		b.Run(fmt.Sprintf("%d/stores", round+1), func(b *testing.B) {
+			ctx, c := newClient(b, startCluster(b, "lease"), true)
+			write(b, ctx, c, [][]byte{key(0)}, nil) // the region has a leader
+			t.measureCounter(b, round, "optimistic", incrementWith(c, client.RunOptions{}))
+			t.measureCounter(b, round, "pessimistic", incrementWith(c, client.RunOptions{Pessimistic: true}))
+		})
+	}
+	fmt.Println("| clients | etcd, optimistic | etcd, pessimistic | optimistic | pessimistic |\n|---|---|---|---|---|")
+	for _, clients := range counterClients {
+		fmt.Printf("| %d |", clients)
+		for _, name := range []string{"etcd, optimistic", "etcd, pessimistic", "optimistic", "pessimistic"} {
+			if r := t.find(name, "counter", clients); r != nil {
+				fmt.Printf(" %.0f/s, %.0f ms, %.1f",
+					r.median(func(round int) float64 { return r.paces[round].rate }),
+					r.median(func(round int) float64 { return micros(r.paces[round].p99) / 1000 }),
+					r.median(func(round int) float64 { return 1 / (1 - r.paces[round].aborted) }))
+			}
+			fmt.Print(" |")
+		}
+		fmt.Println()
+	}
+}
+
+// measureCounter runs for counterTime, whatever b.N is: a fixed number of optimistic increments may take minutes. Then attempts
+// that are under way finish, and no new ones begin. An increment that fails or is lost ends the benchmark.
+func (t *table) measureCounter(b *testing.B, round int, name string, add increment) {
+	for _, clients := range counterClients {
+		b.Run(fmt.Sprintf("%s/%d", name, clients), func(b *testing.B) {
+			key, begun := fmt.Sprint("counter ", name, clients, b.N), time.Now()
+			var attempts atomic.Int64
+			attempt := func() error {
+				if time.Since(begun) > *counterTime {
+					return errOver
+				}
+				attempts.Add(1)
+				return nil
+			}
+			times, values := make([][]time.Duration, clients), make([][]int, clients)
+			var done sync.WaitGroup
+			for c := range clients {
+				done.Go(func() {
+					for {
+						start := time.Now()
+						ctx, cancel := context.WithTimeout(b.Context(), client.DefaultTimeout)
+						value, err := add(ctx, c, key, attempt)
+						if cancel(); errors.Is(err, errOver) || !assert.NoError(b, err) {
+							return
+						}
+						times[c], values[c] = append(times[c], time.Since(start)), append(values[c], value)
+					}
+				})
+			}
+			done.Wait()
+			all, elapsed := slices.Sorted(slices.Values(slices.Concat(times...))), time.Since(begun)
+			for i, value := range slices.Sorted(slices.Values(slices.Concat(values...))) {
+				require.Equal(b, i+1, value, "each value of the counter is written once")
+			}
+			commits := float64(len(all))
+			p := pace{rate: commits / elapsed.Seconds(), p99: percentile(all, 99), aborted: 1 - commits/float64(attempts.Load())}
+			b.ReportMetric(p.rate, "ops/s")
+			b.ReportMetric(micros(p.p99), "p99-µs")
+			b.ReportMetric(100*p.aborted, "aborted-%")
+			b.ReportMetric(0, "ns/op")
+			t.row(name, "counter", clients).paces[round] = p
+		})
+	}
+}
+
+// next returns the value after one that is stored, which is empty at first.
+func next(stored []byte) int {
+	n, _ := strconv.Atoi(string(stored))
+	return n + 1
+}
+
+func incrementWith(c *client.Client, opts client.RunOptions) increment {
+	return func(ctx context.Context, _ int, key string, attempt func() error) (n int, err error) {
+		err = c.RunWith(ctx, opts, func(t *client.Txn) error {
+			if err := attempt(); err != nil {
+				return err
+			}
+			stored, _, err := t.Get(ctx, []byte(key))
+			if err != nil {
+				return err
+			}
+			n = next(stored)
+			return t.Set([]byte(key), []byte(strconv.Itoa(n)))
+		})
+		return n, err
+	}
+}
+
+// etcdSwap uses etcd's own loop for optimistic transactions.
+func etcdSwap(clients []*clientv3.Client) increment {
+	return func(ctx context.Context, c int, key string, attempt func() error) (n int, err error) {
+		_, err = concurrency.NewSTM(clients[c%connections], func(stm concurrency.STM) error {
+			if err := attempt(); err != nil {
+				return err
+			}
+			n = next([]byte(stm.Get(key)))
+			stm.Put(key, strconv.Itoa(n))
+			return nil
+		}, concurrency.WithAbortContext(ctx))
+		return n, err
+	}
+}
+
+// etcdLocked reads and writes under a mutex. Each client needs a session of its own for that.
+func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
+	sessions := make([]*concurrency.Session, slices.Max(counterClients))
+	for c := range sessions {
+		var err error
+		sessions[c], err = concurrency.NewSession(clients[c%connections], concurrency.WithContext(b.Context()))
+		require.NoError(b, err)
+	}
+	return func(ctx context.Context, c int, key string, attempt func() error) (n int, err error) {
+		mutex, etcd := concurrency.NewMutex(sessions[c], "lock of "+key), sessions[c].Client()
+		if err := attempt(); err != nil {
+			return 0, err
+		}
+		if err := mutex.Lock(ctx); err != nil {
+			return 0, err
+		}
+		read, err := etcd.Get(ctx, key)
+		if n = 1; err != nil {
+			return 0, err
+		}
+		if len(read.Kvs) > 0 {
+			n = next(read.Kvs[0].Value)
+		}
+		_, err = etcd.Txn(ctx).Then(clientv3.OpPut(key, strconv.Itoa(n)), clientv3.OpDelete(mutex.Key())).Commit() // it unlocks, too
+		return n, err
+	}
+}

@@ -1,0 +1,81 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/proto/pdpb"
+	"tinykv/scheduler/client"
+)
+
+// member is one of two schedulers. pd1 leads until it hangs. pd2 goes on naming it, until it is elected itself.
+type member struct {
+	pdpb.UnimplementedPDServer
+	url            string
+	hangs, elected time.Time
+}
+
+func (m member) hang(ctx context.Context) {
+	if m.url == "http://pd1:2379" && !time.Now().Before(m.hangs) {
+		<-ctx.Done()
+	}
+}
+
+func (m member) GetMembers(ctx context.Context, r *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
+	if m.hang(ctx); time.Now().Before(m.elected) {
+		return leads{url: "http://pd1:2379"}.GetMembers(ctx, r)
+	}
+	return leads{url: "http://pd2:2379"}.GetMembers(ctx, r)
+}
+
+func (m member) AllocID(ctx context.Context, _ *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
+	m.hang(ctx)
+	return &pdpb.AllocIDResponse{Id: 1}, ctx.Err()
+}
+
+func (m member) Tso(stream pdpb.PD_TsoServer) error {
+	for {
+		req, err := stream.Recv()
+		if m.hang(stream.Context()); err != nil || stream.Context().Err() != nil {
+			return err
+		}
+		if err := stream.Send(&pdpb.TsoResponse{Count: req.GetCount(), Timestamp: &pdpb.Timestamp{Physical: 1, Logical: 1000}}); err != nil {
+			return err
+		}
+	}
+}
+
+func TestClientLeavesAHangingScheduler(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *client.Client) error{
+		"id":        func(ctx context.Context, c *client.Client) error { _, err := c.AllocID(ctx); return err },
+		"timestamp": func(ctx context.Context, c *client.Client) error { _, err := c.Timestamp(ctx); return err },
+	} {
+		for _, deadline := range []time.Duration{time.Second, 20 * time.Second} {
+			for election := 100 * time.Millisecond; election < 10*time.Second; election += 700 * time.Millisecond {
+				t.Run(fmt.Sprintf("%s, deadline %v, election after %v", name, deadline, election), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						n, hangs := newNetwork(), time.Now().Add(time.Second)
+						for _, addr := range []string{"pd1:2379", "pd2:2379"} {
+							n.fake(t, addr, member{url: "http://" + addr, hangs: hangs, elected: hangs.Add(election)})
+						}
+						c := n.client(t, "pd1:2379", "pd2:2379")
+						require.NoError(t, call(t.Context(), c))
+						time.Sleep(time.Until(hangs))
+						for err := assert.AnError; err != nil && time.Since(hangs) < time.Minute; {
+							ctx, cancel := context.WithTimeout(t.Context(), deadline)
+							err = call(ctx, c)
+							cancel()
+						}
+						assert.WithinRange(t, time.Now(), hangs.Add(election), hangs.Add(election+time.Second), "the first success")
+					})
+				})
+			}
+		}
+	}
+}
