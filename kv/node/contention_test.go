@@ -1,0 +1,102 @@
+// What transactions on hot keys cost, counted in virtual time. doc/optimizations/brief-lock-waits.md has the figures.
+
+package node
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/scheduler/balance"
+)
+
+var hotTransactions = flag.Int("hot-transactions", 128, "number of transactions of TestBriefWaitsSaveRequests")
+
+func TestBriefWaitsSaveRequests(t *testing.T) {
+	off, on := updateHotKeys(t, briefLockWaits), updateHotKeys(t)
+	t.Logf("for each commit:\nwithout %.2f\nwith    %.2f", off, on)
+	assert.Less(t, on["KvCheckTxnStatus"], off["KvCheckTxnStatus"]/2)
+}
+
+// updateHotKeys lets 64 clients update four zipfian keys in two regions, as BenchmarkTransactions does. It returns the requests by
+// method, the aborts, the log entries and the milliseconds, each divided by the number of commits.
+func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
+	var mu sync.Mutex
+	counts := map[string]float64{}
+	count := func(what string, n int64) {
+		mu.Lock()
+		defer mu.Unlock()
+		counts[what] += float64(n)
+	}
+	countRequest := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if _, toStore := req.(interface{ GetContext() *kvrpcpb.Context }); toStore {
+			count(path.Base(method), 1)
+			count("requests", 1)
+		}
+		return invoke(ctx, method, req, reply, conn, opts...)
+	}
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		c.network.maxDelay = 4 * time.Millisecond
+		c.start(3, Config{Without: without}, balance.Options{})
+		kv, _ := c.connect("10.0.2.1", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(countRequest)}})
+		created, _, err := kv.Scheduler().SplitRegions(c.ctx, [][]byte{mvcc.NewKey([]byte("b"))})
+		require.NoError(c.t, err)
+		require.Len(c.t, created, 1)
+		entries := func() (n int64) {
+			for _, v := range c.machines[0].store().Views() {
+				n += int64(v.Last)
+			}
+			return n
+		}
+		time.Sleep(5 * time.Second)
+		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error { return cmp.Or(x.Set([]byte("a"), nil), x.Set([]byte("b"), nil)) }))
+		before, begun := entries(), time.Now()
+		var clients sync.WaitGroup
+		for range 64 {
+			zipf := rand.NewZipf(c.newRandom(), 1.01, 1, 5000)
+			clients.Go(func() {
+				for range *hotTransactions / 64 {
+					err := kv.RunWith(c.ctx, client.RunOptions{Attempts: 1}, func(x *client.Txn) error {
+						var keys [][]byte
+						for _, prefix := range "abab" {
+							keys = append(keys, fmt.Appendf(nil, "%c%d", prefix, zipf.Uint64()))
+						}
+						_, err := x.BatchGet(c.ctx, keys)
+						for _, key := range keys {
+							err = cmp.Or(err, x.Set(key, nil))
+						}
+						return err
+					})
+					if client.IsConflict(err) {
+						count("aborts", 1)
+					} else if assert.NoError(c.t, err) {
+						count("commits", 1)
+					}
+				}
+			})
+		}
+		clients.Wait()
+		count("ms", time.Since(begun).Milliseconds())
+		time.Sleep(time.Second)
+		count("log entries", entries()-before)
+	})
+	commits := counts["commits"]
+	delete(counts, "commits")
+	for what := range counts {
+		counts[what] /= commits
+	}
+	return counts
+}
