@@ -71,22 +71,23 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 
 // meetLock lets f send a request that meets the lock of an older transaction on the key a. That one commits when the request has
 // been in the store for the time held. It returns how many requests f has sent.
-func meetLock(t *testing.T, cluster *txnCluster, held time.Duration, f func(*client.Txn)) int64 {
+func meetLock(t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn)) int64 {
 	commits := make(chan struct{})
+	hold := sync.OnceFunc(func() { close(commits); time.Sleep(held) })
 	writer := begin(t, cluster.connect(&link{arrives: func(req any) bool {
-		if commit, _ := req.(*kvrpcpb.CommitRequest); commit != nil && len(cluster.locks()) > 0 {
-			commits <- struct{}{}
-			time.Sleep(held)
+		if _, commit := req.(*kvrpcpb.CommitRequest); commit {
+			hold()
 		}
 		return true
 	}}))
-	writer.Mode = client.AsyncCommit
+	writer.Mode = mode
 	require.NoError(t, set(writer, "a", "new"))
-	require.NoError(t, writer.Commit(t.Context()))
-	l := &link{}
-	other := begin(t, cluster.connect(l))
+	committed := make(chan error, 1)
+	go func() { committed <- writer.Commit(t.Context()) }()
 	<-commits
-	f(other)
+	l := &link{}
+	f(begin(t, cluster.connect(l)))
+	require.NoError(t, <-committed)
 	return l.sent.Load()
 }
 
@@ -104,18 +105,33 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-				begun := time.Time{}
-				assert.EqualValues(t, 1, meetLock(t, cluster, time.Millisecond, func(txn *client.Txn) { begun = time.Now(); f(t, txn) }))
-				assert.Equal(t, latency+time.Millisecond, time.Since(begun))
-			})
+			for _, mode := range []client.CommitMode{client.TwoPhase, client.AsyncCommit} {
+				inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+					sent := meetLock(t, cluster, mode, time.Millisecond, func(txn *client.Txn) {
+						begun := time.Now()
+						f(t, txn)
+						assert.Equal(t, latency+time.Millisecond, time.Since(begun))
+					})
+					assert.EqualValues(t, 1, sent)
+				})
+			}
 		})
 	}
 }
 
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		sent := meetLock(t, cluster, 25*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
+		sent := meetLock(t, cluster, client.AsyncCommit, 105*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
 		assert.EqualValues(t, 4, sent, "read, check the status, resolve the lock, read")
+	})
+}
+
+func TestReadSoonPassesALongCommitInTwoPhases(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		meetLock(t, cluster, client.TwoPhase, time.Second, func(txn *client.Txn) {
+			begun := time.Now()
+			assert.Equal(t, "none", get(t, txn, "a"))
+			assert.Equal(t, 20*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
+		})
 	})
 }

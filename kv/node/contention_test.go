@@ -5,10 +5,11 @@ package node
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -23,12 +24,16 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-var hotTransactions = flag.Int("hot-transactions", 128, "number of transactions of TestBriefWaitsSaveRequests")
-
 func TestBriefWaitsSaveRequests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("long: ten seconds of processor time")
+	}
 	off, on := updateHotKeys(t, briefLockWaits), updateHotKeys(t)
-	t.Logf("for each commit:\nwithout %.2f\nwith    %.2f", off, on)
-	assert.Less(t, on["KvCheckTxnStatus"], off["KvCheckTxnStatus"]/2)
+	for _, what := range slices.Sorted(maps.Keys(off)) {
+		t.Logf("%-16s for each commit: %5.2f without, %5.2f with", what, off[what], on[what])
+	}
+	assert.Less(t, on["KvCheckTxnStatus"], off["KvCheckTxnStatus"]/2, "checks of the status")
+	assert.Less(t, on["requests"], off["requests"], "requests")
 }
 
 // updateHotKeys lets 64 clients update four zipfian keys in two regions, as BenchmarkTransactions does. It returns the requests by
@@ -68,7 +73,7 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		for range 64 {
 			zipf := rand.NewZipf(c.newRandom(), 1.01, 1, 5000)
 			clients.Go(func() {
-				for range *hotTransactions / 64 {
+				for range 20 {
 					err := kv.RunWith(c.ctx, client.RunOptions{Attempts: 1}, func(x *client.Txn) error {
 						var keys [][]byte
 						for _, prefix := range "abab" {

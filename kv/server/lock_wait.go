@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes a few milliseconds. A lock that stays longer
-	// may be of a long transaction, which a reader can pass, or of a dead client: the client has to ask the primary.
-	briefWait = 20 * time.Millisecond
+	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds, and tens of them in a busy store.
+	// A lock that stays longer may be of a dead client: the request's client has to ask the primary.
+	briefWait = 100 * time.Millisecond
+	// passableWait is the bound for a read whose client can pass the lock by asking the primary (txn.MinCommitTSPushed).
+	passableWait = 20 * time.Millisecond
 	// detectDelay is how long a request waits before its store checks for deadlocks with requests on other stores. Most waits are shorter.
 	detectDelay = 50 * time.Millisecond
 	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in TiKV. The client then checks
@@ -66,7 +68,7 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 }
 
 // waitBriefly runs attempt, which is a read or a prewrite, and returns its error. If attempt returns a lock that is released soon,
-// it runs again (doc/optimizations/brief-lock-waits.md). kind is a label for the metrics.
+// it runs again (doc/optimizations/brief-lock-waits.md). kind is "read" or "prewrite".
 func (s *Server) waitBriefly(ctx context.Context, rc *kvrpcpb.Context, kind string, attempt func() (*txn.KeyIsLockedError, error)) error {
 	locked, err := attempt()
 	if locked == nil || s.lockWaits.brief == 0 {
@@ -74,7 +76,11 @@ func (s *Server) waitBriefly(ctx context.Context, rc *kvrpcpb.Context, kind stri
 	}
 	r, woken, leave := s.lockWaits.request(0, nil)
 	defer leave()
-	limit, cancel := context.WithTimeout(ctx, s.lockWaits.brief)
+	timeout := s.lockWaits.brief
+	if kind == "read" && !locked.Lock.AsyncCommit && locked.Lock.MinCommitTS > 0 {
+		timeout = min(timeout, passableWait)
+	}
+	limit, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for ; locked != nil && limit.Err() == nil && !reservationOf(ctx).held(); locked, err = attempt() {
 		s.lockWaits.with(func(t *lockwait.Table) { t.Watch(r, locked.Key) })
