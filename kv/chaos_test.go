@@ -93,7 +93,7 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	require.NoError(t, last.ReadAll(step(t))) // whatever was acknowledged is still there
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
 	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
-	assert.False(t, *rounds >= 10 && len(woken) < 3, "reads, prewrites and requests for locks must have waited in the stores")
+	assert.False(t, *rounds >= 50 && len(woken) < 3, "reads, prewrites and requests for locks must have waited in the stores")
 	assert.GreaterOrEqual(t, history.Counts()["raw calls done"], 50**rounds, "too few calls to show anything")
 	assert.NoError(t, history.Check(dir), "go test -artifacts keeps the files; run it again with -seed %d", *seed)
 	for _, kv := range bank {

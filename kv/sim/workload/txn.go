@@ -111,6 +111,9 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 				return err
 			}
 		}
+		if t.locks { // meanwhile the prewrites of others meet its locks, and wait
+			delay += time.Duration(c.Random.IntN(50)) * time.Millisecond
+		}
 		time.Sleep(delay)
 		delay = 0
 		return nil
