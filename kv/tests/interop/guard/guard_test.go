@@ -33,7 +33,7 @@ import (
 // protoDir is where our sources are, as seen from this package.
 const protoDir = "../../../../proto"
 
-// newer are the differences for need_commit_ts and commit_ts, which kvproto got after the version that this module's client needs.
+// newer are what kvproto got after the version that this module's client needs.
 var newer = []string{
 	"kvrpcpb.GetRequest.need_commit_ts: the original has no field number 4",
 	"kvrpcpb.BatchGetRequest.need_commit_ts: the original has no field number 4",
