@@ -48,7 +48,7 @@ func withJob(run func(br.Job, context.Context) (*br.Manifest, error), done strin
 		if job.Concurrency < 1 || job.Concurrency > 1024 {
 			return fmt.Errorf("--concurrency %d: use 1 to 1024", job.Concurrency)
 		}
-		debug.SetMemoryLimit(int64(job.Concurrency) * jobMemoryBytes)
+		debug.SetMemoryLimit(int64(max(job.Concurrency, br.DefaultConcurrency)) * jobMemoryBytes)
 		job.Client, job.TLS, job.Dir, job.Out = c, tls, args[0], cmd.ErrOrStderr()
 		begun := time.Now()
 		m, err := run(job, ctx)

@@ -53,7 +53,7 @@ func TestLossOfAMajority(t *testing.T) {
 	cases := []string{
 		"ALL ITS DATA IS LOST", "which is behind", "An earlier run was interrupted", "which was removed from the cluster",
 		"saved a write that was only in a log", "survivors disagree about a range", "a survivor has a split or merge that is not applied",
-		"a frozen source survives", "a learner survives",
+		"a frozen source survives", "a learner survives", "the scheduler has lost its data, too", "another plan follows",
 	}
 	happened := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
@@ -80,6 +80,8 @@ type loss struct {
 	random *rand.Rand
 	kv     *client.Client
 	keys   []string
+	// survived has the least value that each key must have after the recovery; nil until the first store is stopped.
+	survived map[string]int
 
 	mu    sync.Mutex     // guards all below
 	sent  map[rawPut]int // number of requests
@@ -112,12 +114,17 @@ func (l *loss) run() {
 	l.split()
 	failed := l.loseThreeStores()
 
-	var survived map[string]int
-	var once sync.Once
-	l.recover(failed, func() { once.Do(func() { survived = l.survivingWrites() }) })
-	l.checkData(survived)
+	if l.random.IntN(5) == 0 {
+		l.loseSchedulerRecords()
+		l.startScheduler()
+		l.log.Info("the scheduler has lost its data, too")
+	}
+	l.recover(failed)
+	l.checkData()
 
-	l.addMachine(6, cfg)
+	for number := 6; len(l.machines) < 3; number++ {
+		l.addMachine(number, cfg)
+	}
 	l.awaitConvergence()
 	for _, m := range failed {
 		n, err := startOnce(m)
@@ -254,8 +261,9 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	}
 }
 
-// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a power failure.
-func (l *loss) recover(failed []*machine, beforeStop func()) {
+// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a power failure or by the loss
+// of a fourth store.
+func (l *loss) recover(failed []*machine) {
 	var ids []uint64
 	for _, m := range failed {
 		ids = append(ids, m.id())
@@ -265,6 +273,7 @@ func (l *loss) recover(failed []*machine, beforeStop func()) {
 		return sockets.dial(l.ctx, addr)
 	}}
 	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
+	loseFourth := l.random.IntN(8) == 0
 	var err error
 	for range 20 {
 		ctx, interrupt := context.WithCancel(l.ctx)
@@ -276,14 +285,21 @@ func (l *loss) recover(failed []*machine, beforeStop func()) {
 				httpapi.New(l.currentScheduler(), nil).ServeHTTP(w, req)
 				return w.Result(), nil
 			}
-			if req.Method == http.MethodPost {
-				beforeStop()
+			if req.Method == http.MethodPost && l.survived == nil {
+				l.survived = l.survivingWrites()
+			}
+			at := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
+			if loseFourth && req.URL.Path == "/recovery/resume" { // the other survivor may have given its copies up already
+				l.machines[at].takeDown(forGood, (*process).losePower)
+				ids = append(ids, l.machines[at].id())
+				l.machines, l.survived, loseFourth = slices.Delete(l.machines, at, at+1), map[string]int{}, false
+				interrupt()
+				return nil, context.Canceled
 			}
 			if req.Method == http.MethodPost && faultsLeft > 0 && l.random.IntN(3) == 0 {
 				if faultsLeft--; l.random.IntN(2) == 0 {
 					defer interrupt()
 				} else {
-					at := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
 					faults.losePowerDuringIO(l.machines[at], 2*time.Second)
 				}
 			}
@@ -378,7 +394,7 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 
 // checkData checks that each key has at least the value that has survived, and can be written. The client has the old regions in
 // its cache.
-func (l *loss) checkData(survived map[string]int) {
+func (l *loss) checkData() {
 	ctx, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
 	var checks sync.WaitGroup
@@ -387,7 +403,7 @@ func (l *loss) checkData(survived map[string]int) {
 			value, _, err := l.kv.Raw().Get(ctx, []byte(key))
 			assert.NoError(l.t, err)
 			got := parsePut(nil, value).value
-			assert.GreaterOrEqual(l.t, got, survived[key], "key %s has lost a write that a survivor had", key)
+			assert.GreaterOrEqual(l.t, got, l.survived[key], "key %s has lost a write that a survivor had", key)
 			assert.LessOrEqual(l.t, got, l.last[key], "key %s", key)
 			assert.NoError(l.t, l.kv.Run(ctx, func(t *client.Txn) error { return t.Set([]byte(key), value) }))
 		})
