@@ -274,9 +274,11 @@ func (l *loss) recover(failed []*machine) {
 	}}
 	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
 	loseFourth := l.random.IntN(8) == 0
+	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
+	defer cancel()
 	var err error
-	for range 20 {
-		ctx, interrupt := context.WithCancel(l.ctx)
+	for limit.Err() == nil {
+		ctx, interrupt := context.WithCancel(limit)
 		var out bytes.Buffer
 		r := admin.Recovery{Scheduler: kv.Scheduler(), Out: &out, Confirm: func() error { return nil }}
 		r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
