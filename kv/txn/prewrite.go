@@ -102,7 +102,8 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //
 // [PrewriteRequest.review] has the last word on each verdict, also on nil. A CommittedError of any key means that the whole request
 // has succeeded before ([PrewriteRequest.repeated]), even if a key that was only checked has a conflict by now. Otherwise the first
-// error other than KeyIsLockedError is the answer. Otherwise locked keys are listed in the result ([lockList.add]).
+// error other than KeyIsLockedError is the answer. Otherwise locked keys are listed in the result ([lockList.add]). In all
+// three cases nothing is written, and the batch may be nil.
 //
 // If all keys are fine, each gets a lock (target.lock, putLocks), except for OpCheckNotExists and target.existing. The lock has the
 // kind of its operation, and the request's Primary, StartTS, TTL, TxnSize and MinCommitTS. It holds the value of a put or an
