@@ -50,8 +50,8 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 
 // snapshotAccepted answers and removes the proposals that no applied entry will decide, because a snapshot replaces the log up
 // to a position. A snapshot doesn't tell which entries it contains, so a proposal that may be one of them, by index and by
-// term, is a region.UndeterminedError. One that can no longer follow the snapshot's last entry is lost:
-// region.StaleCommandError. The others keep waiting.
+// term, is a region.UndeterminedError. Any other of an earlier term than the snapshot's last entry can't follow that
+// entry, and is lost: region.StaleCommandError. The others keep waiting.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
