@@ -75,12 +75,14 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	defer fail(nil)
 	starting, started := signal.NotifyContext(ctx, os.Interrupt)
 	defer started()
+	cfg := tidb.Config{Program: program, Dir: filepath.Join(p.dir, "bootstrap"), Scheduler: p.cluster.SchedulerAddr()}
+	if err := tidb.Bootstrap(starting, cfg, coprocessor.BlacklistSQL(false)); err != nil {
+		return err
+	}
 	var databases []*sql.DB
 	for i := range servers {
-		s, err := tidb.Start(starting, tidb.Config{
-			Program: program, Dir: filepath.Join(p.dir, fmt.Sprint("tidb", i+1)), Scheduler: p.cluster.SchedulerAddr(),
-			Setup: coprocessor.BlacklistSQL(false),
-		})
+		cfg.Dir = filepath.Join(p.dir, fmt.Sprint("tidb", i+1))
+		s, err := tidb.Start(starting, cfg)
 		if err != nil {
 			return err
 		}

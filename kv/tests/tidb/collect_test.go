@@ -47,6 +47,7 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	execute(t, db, "DROP TABLE dropped",
 		// TiDB keeps a dropped table for at least ten minutes. So let it have been dropped long ago, and let the next collection be soon.
 		"UPDATE mysql.gc_delete_range SET ts = 1",
+		"DELETE FROM mysql.tidb WHERE variable_name = 'tikv_gc_leader_lease'",
 		"REPLACE INTO mysql.tidb VALUES ('tikv_gc_run_interval', '10s', '')")
 	started := len(c.warnings(t))
 
@@ -58,9 +59,6 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 
 	bySource := map[string][]string{}
 	for _, line := range c.warnings(t)[started:] {
-		if strings.Contains(line, "slow") {
-			continue // a busy machine causes these
-		}
 		source := regexp.MustCompile(`\w+\.go:\d+`).FindString(line)
 		bySource[source] = append(bySource[source], line)
 	}

@@ -60,17 +60,18 @@ func startTool(t testing.TB, name string, args ...string) <-chan error {
 // startLightning imports a file in the physical mode, and compares checksums. settings go into the section tikv-importer.
 func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan error {
 	host, port, _ := net.SplitHostPort(c.servers[0])
+	status := queryOne[int](t, open(t, c.servers[0], "test"), "SELECT status_port FROM information_schema.tidb_servers_info WHERE port = ?", port)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "lightning.toml")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `
 		checkpoint.enable = false
 		post-restore = {checksum = "required", analyze = "off"}
 		mydumper = {data-source-dir = %q, csv = {header = false}}
-		tidb = {host = %q, port = %s, user = "root", pd-addr = %q}
+		tidb = {host = %q, port = %s, status-port = %d, user = "root", pd-addr = %q}
 		[tikv-importer]
 		backend = "local"
 		sorted-kv-dir = %q
-		%s`, filepath.Dir(file), host, port, c.scheduler, filepath.Join(dir, "sorted"), settings), 0o600))
+		%s`, filepath.Dir(file), host, port, status, c.scheduler, filepath.Join(dir, "sorted"), settings), 0o600))
 	return startTool(t, "tidb-lightning", "--config="+config)
 }
 

@@ -6,7 +6,9 @@
 //
 // # Example
 //
-//	server, err := tidb.Start(ctx, tidb.Config{Program: "bin/tidb-server", Dir: dir, Scheduler: "127.0.0.1:2379"})
+//	cfg := tidb.Config{Program: "bin/tidb-server", Dir: dir, Scheduler: "127.0.0.1:2379"}
+//	err := tidb.Bootstrap(ctx, cfg, coprocessor.BlacklistSQL(false))
+//	server, err := tidb.Start(ctx, cfg)
 //	defer server.Close()
 //	prompt := tidb.NewPrompt(os.Stdout, server.DB)
 //	_, err = prompt.RunLine(ctx, "SELECT 1;")

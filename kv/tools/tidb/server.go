@@ -3,6 +3,7 @@
 package tidb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -16,19 +17,14 @@ import (
 	"tinykv/kv/sys/launcher"
 )
 
-const (
-	// startLimit bounds the start. The first server of a cluster creates TiDB's own tables, which takes some seconds on an idle machine.
-	startLimit = 5 * time.Minute
-	// preferredAddr is TiDB's default.
-	preferredAddr = "127.0.0.1:4000"
-)
+// startLimit bounds the start of a server. A bootstrap takes some seconds on an idle machine.
+const startLimit = 10 * time.Minute
 
 // Config says what Start starts.
 type Config struct {
 	Program   string // the path of tidb-server
 	Dir       string // for its log and temporary files; is made
 	Scheduler string // HOST:PORT
-	Setup     string // statements that run once, when the first server of a cluster has created its tables
 }
 
 // Server is a TiDB server that answers. Its user is root, without a password, and it listens on the loopback interface only.
@@ -37,37 +33,48 @@ type Server struct {
 	DB *sql.DB // connects to the database "test"
 
 	addr, status *launcher.Address
-	log          string
 }
 
-// Start starts a server, and returns when it answers. After an error nothing runs.
-func Start(ctx context.Context, cfg Config) (_ *Server, err error) {
-	s := &Server{log: filepath.Join(cfg.Dir, "tidb.log")}
+// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup. By default each of those sixty tables would
+// get a region, which takes longer, and hides the user's tables among them. TiDB reads that setting only at its start, so this server stops.
+func Bootstrap(ctx context.Context, cfg Config, setup string) error {
+	statements, settings := filepath.Join(cfg.Dir, "setup.sql"), filepath.Join(cfg.Dir, "bootstrap.toml")
+	err := cmp.Or(os.MkdirAll(cfg.Dir, 0o700), os.WriteFile(statements, []byte(setup), 0o600), os.WriteFile(settings, []byte("split-table = false"), 0o600))
+	if err != nil {
+		return err
+	}
+	s, err := Start(ctx, cfg, "--initialize-sql-file="+statements, "--config="+settings)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	_ = s.DB.Close() // the server would wait for its connections
+	return s.Stop(ctx)
+}
+
+// Start starts a server with more flags, and returns when it answers. It has TiDB's usual ports if they are free. After an error nothing runs.
+func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err error) {
+	s := &Server{}
 	defer func() {
 		if err != nil {
 			s.Close()
 		}
 	}()
-	if s.addr, err = launcher.ReserveAt(preferredAddr); err != nil {
-		if s.addr, err = launcher.Reserve(); err != nil {
-			return nil, err
-		}
-	}
-	if s.status, err = launcher.Reserve(); err != nil {
+	if s.addr, err = prefer("127.0.0.1:4000"); err != nil {
 		return nil, err
 	}
-	setup := filepath.Join(cfg.Dir, "setup.sql")
+	if s.status, err = prefer("127.0.0.1:10080"); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(setup, []byte(cfg.Setup), 0o600); err != nil {
-		return nil, err
-	}
+	log := filepath.Join(cfg.Dir, "tidb.log")
 	host, port := s.Addr()
 	_, statusPort, _ := net.SplitHostPort(s.status.String())
-	s.Process, err = launcher.Start(launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}, s.log,
+	s.Process, err = launcher.Start(launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}, log, append(flags,
 		"--store=tikv", "--path="+cfg.Scheduler, "--host="+host, "-P="+port, "--status-host="+host, "--status="+statusPort, "--socket=",
-		"--temp-dir="+cfg.Dir, "--log-file="+s.log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"), "--initialize-sql-file="+setup)
+		"--temp-dir="+cfg.Dir, "--log-file="+log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"))...)
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +86,13 @@ func Start(ctx context.Context, cfg Config) (_ *Server, err error) {
 	}
 	s.DB = sql.OpenDB(connector)
 	return s, s.await(ctx)
+}
+
+func prefer(addr string) (*launcher.Address, error) {
+	if a, err := launcher.ReserveAt(addr); err == nil {
+		return a, nil
+	}
+	return launcher.Reserve()
 }
 
 func (s *Server) await(ctx context.Context) error {

@@ -3,8 +3,11 @@
 package page
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tinykv/kv/region"
@@ -44,7 +47,8 @@ type Store struct {
 	Drain bool   `json:"drain"` // its replicas have to leave
 }
 
-// Region is a region. Its keys are in the form that the shell reads; "" is the start or the end of the key space.
+// Region is a region. Its keys are in the form that the shell reads, except for bounds within TiDB's tables;
+// "" is the start or the end of the key space.
 type Region struct {
 	ID      uint64 `json:"id"`
 	Start   string `json:"start"`
@@ -102,7 +106,7 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 		}
 		leader := leaders[info.Region.ID]
 		report := reports[[2]uint64{leader, info.Region.ID}]
-		r := Region{ID: info.Region.ID, Start: keyText(keys.Start), End: keyText(keys.End), Split: keyText(middle(keys)), Leader: leader,
+		r := Region{ID: info.Region.ID, Start: boundText(keys.Start), End: boundText(keys.End), Split: keyText(middle(keys)), Leader: leader,
 			Size: report.Size, Peers: []Peer{}, keys: keys}
 		if key := middle(keys); key != nil {
 			r.Counter = keyText(append(key, ".counter"...))
@@ -148,6 +152,19 @@ func keyText(key []byte) string {
 		return ""
 	}
 	return shell.Quote(key)
+}
+
+// boundText is keyText, but it decodes the table of a key that looks like TiDB's, and its row or index: t110 r200.
+func boundText(key []byte) string {
+	number := func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
+	if len(key) < 9 || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
+		return keyText(key)
+	}
+	text, rest := fmt.Sprint("t", number(key[1:])), key[9:]
+	if len(rest) == 10 && bytes.HasPrefix(rest, []byte("_r")) || len(rest) >= 10 && bytes.HasPrefix(rest, []byte("_i")) {
+		text, rest = fmt.Sprintf("%s %c%d", text, rest[1], number(rest[2:])), rest[10:]
+	}
+	return strings.TrimSpace(text + " " + keyText(rest))
 }
 
 // middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a digit.

@@ -142,3 +142,12 @@ func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
 	lines, _ = reasons(history, shown)
 	assert.Empty(t, lines)
 }
+
+func TestBoundsWithinTiDBsTablesAreDecoded(t *testing.T) {
+	const table, seven = "t\x80\x00\x00\x00\x00\x00\x00\x6e", "\x80\x00\x00\x00\x00\x00\x00\x07"
+	for key, want := range map[string]string{
+		"the table": `"the table"`, table: "t110", table + "_r" + seven: "t110 r7", table + "_i" + seven + "x": "t110 i7 x", table + "_r": "t110 _r",
+	} {
+		assert.Equal(t, want, boundText([]byte(key)))
+	}
+}
