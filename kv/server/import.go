@@ -251,6 +251,11 @@ func (im *importer) MultiIngest(ctx context.Context, req *importpb.MultiIngestRe
 	return &importpb.IngestResponse{Error: cmp.Or(regionError(err, req), &errorpb.Error{Message: err.Error()})}, nil
 }
 
+// Ingest is MultiIngest for one set of pairs.
+func (im *importer) Ingest(ctx context.Context, req *importpb.IngestRequest) (*importpb.IngestResponse, error) {
+	return im.MultiIngest(ctx, &importpb.MultiIngestRequest{Context: req.GetContext(), Ssts: []*importpb.SSTMeta{req.GetSst()}})
+}
+
 func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged) error {
 	if epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch()); st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
 		return fmt.Errorf("the pairs were staged for region %d at epoch %v: %w", st.meta.GetRegionId(), epoch, &region.EpochNotMatchError{})

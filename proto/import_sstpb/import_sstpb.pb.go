@@ -904,6 +904,61 @@ func (x *MultiIngestRequest) GetSsts() []*SSTMeta {
 	return nil
 }
 
+// A MultiIngestRequest with one set of pairs.
+type IngestRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region.
+	Context *kvrpcpb.Context `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
+	// The pairs.
+	Sst           *SSTMeta `protobuf:"bytes,2,opt,name=sst,proto3" json:"sst,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IngestRequest) Reset() {
+	*x = IngestRequest{}
+	mi := &file_import_sstpb_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IngestRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IngestRequest) ProtoMessage() {}
+
+func (x *IngestRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_import_sstpb_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IngestRequest.ProtoReflect.Descriptor instead.
+func (*IngestRequest) Descriptor() ([]byte, []int) {
+	return file_import_sstpb_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *IngestRequest) GetContext() *kvrpcpb.Context {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
+func (x *IngestRequest) GetSst() *SSTMeta {
+	if x != nil {
+		return x.Sst
+	}
+	return nil
+}
+
 // The outcome of an import.
 type IngestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -915,7 +970,7 @@ type IngestResponse struct {
 
 func (x *IngestResponse) Reset() {
 	*x = IngestResponse{}
-	mi := &file_import_sstpb_proto_msgTypes[13]
+	mi := &file_import_sstpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +982,7 @@ func (x *IngestResponse) String() string {
 func (*IngestResponse) ProtoMessage() {}
 
 func (x *IngestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_import_sstpb_proto_msgTypes[13]
+	mi := &file_import_sstpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +995,7 @@ func (x *IngestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IngestResponse.ProtoReflect.Descriptor instead.
 func (*IngestResponse) Descriptor() ([]byte, []int) {
-	return file_import_sstpb_proto_rawDescGZIP(), []int{13}
+	return file_import_sstpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IngestResponse) GetError() *errorpb.Error {
@@ -969,7 +1024,7 @@ type DuplicateDetectRequest struct {
 
 func (x *DuplicateDetectRequest) Reset() {
 	*x = DuplicateDetectRequest{}
-	mi := &file_import_sstpb_proto_msgTypes[14]
+	mi := &file_import_sstpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -981,7 +1036,7 @@ func (x *DuplicateDetectRequest) String() string {
 func (*DuplicateDetectRequest) ProtoMessage() {}
 
 func (x *DuplicateDetectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_import_sstpb_proto_msgTypes[14]
+	mi := &file_import_sstpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -994,7 +1049,7 @@ func (x *DuplicateDetectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DuplicateDetectRequest.ProtoReflect.Descriptor instead.
 func (*DuplicateDetectRequest) Descriptor() ([]byte, []int) {
-	return file_import_sstpb_proto_rawDescGZIP(), []int{14}
+	return file_import_sstpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DuplicateDetectRequest) GetContext() *kvrpcpb.Context {
@@ -1047,7 +1102,7 @@ type KvPair struct {
 
 func (x *KvPair) Reset() {
 	*x = KvPair{}
-	mi := &file_import_sstpb_proto_msgTypes[15]
+	mi := &file_import_sstpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1114,7 @@ func (x *KvPair) String() string {
 func (*KvPair) ProtoMessage() {}
 
 func (x *KvPair) ProtoReflect() protoreflect.Message {
-	mi := &file_import_sstpb_proto_msgTypes[15]
+	mi := &file_import_sstpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1127,7 @@ func (x *KvPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KvPair.ProtoReflect.Descriptor instead.
 func (*KvPair) Descriptor() ([]byte, []int) {
-	return file_import_sstpb_proto_rawDescGZIP(), []int{15}
+	return file_import_sstpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *KvPair) GetKey() []byte {
@@ -1111,7 +1166,7 @@ type DuplicateDetectResponse struct {
 
 func (x *DuplicateDetectResponse) Reset() {
 	*x = DuplicateDetectResponse{}
-	mi := &file_import_sstpb_proto_msgTypes[16]
+	mi := &file_import_sstpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1123,7 +1178,7 @@ func (x *DuplicateDetectResponse) String() string {
 func (*DuplicateDetectResponse) ProtoMessage() {}
 
 func (x *DuplicateDetectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_import_sstpb_proto_msgTypes[16]
+	mi := &file_import_sstpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1136,7 +1191,7 @@ func (x *DuplicateDetectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DuplicateDetectResponse.ProtoReflect.Descriptor instead.
 func (*DuplicateDetectResponse) Descriptor() ([]byte, []int) {
-	return file_import_sstpb_proto_rawDescGZIP(), []int{16}
+	return file_import_sstpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DuplicateDetectResponse) GetRegionError() *errorpb.Error {
@@ -1214,7 +1269,10 @@ const file_import_sstpb_proto_rawDesc = "" +
 	"\x1dSetDownloadSpeedLimitResponse\"k\n" +
 	"\x12MultiIngestRequest\x12*\n" +
 	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\x12)\n" +
-	"\x04ssts\x18\x02 \x03(\v2\x15.import_sstpb.SSTMetaR\x04ssts\"6\n" +
+	"\x04ssts\x18\x02 \x03(\v2\x15.import_sstpb.SSTMetaR\x04ssts\"d\n" +
+	"\rIngestRequest\x12*\n" +
+	"\acontext\x18\x01 \x01(\v2\x10.kvrpcpb.ContextR\acontext\x12'\n" +
+	"\x03sst\x18\x02 \x01(\v2\x15.import_sstpb.SSTMetaR\x03sst\"6\n" +
 	"\x0eIngestResponse\x12$\n" +
 	"\x05error\x18\x01 \x01(\v2\x0e.errorpb.ErrorR\x05error\"\xb9\x01\n" +
 	"\x16DuplicateDetectRequest\x12*\n" +
@@ -1234,12 +1292,13 @@ const file_import_sstpb_proto_rawDesc = "" +
 	"\x13DownloadRequestType\x12\n" +
 	"\n" +
 	"\x06Legacy\x10\x00\x12\f\n" +
-	"\bKeyspace\x10\x012\xbd\x03\n" +
+	"\bKeyspace\x10\x012\x82\x04\n" +
 	"\tImportSST\x12B\n" +
 	"\x05Write\x12\x1a.import_sstpb.WriteRequest\x1a\x1b.import_sstpb.WriteResponse(\x01\x12I\n" +
 	"\bDownload\x12\x1d.import_sstpb.DownloadRequest\x1a\x1e.import_sstpb.DownloadResponse\x12p\n" +
 	"\x15SetDownloadSpeedLimit\x12*.import_sstpb.SetDownloadSpeedLimitRequest\x1a+.import_sstpb.SetDownloadSpeedLimitResponse\x12M\n" +
-	"\vMultiIngest\x12 .import_sstpb.MultiIngestRequest\x1a\x1c.import_sstpb.IngestResponse\x12`\n" +
+	"\vMultiIngest\x12 .import_sstpb.MultiIngestRequest\x1a\x1c.import_sstpb.IngestResponse\x12C\n" +
+	"\x06Ingest\x12\x1b.import_sstpb.IngestRequest\x1a\x1c.import_sstpb.IngestResponse\x12`\n" +
 	"\x0fDuplicateDetect\x12$.import_sstpb.DuplicateDetectRequest\x1a%.import_sstpb.DuplicateDetectResponse0\x01B\x1bZ\x19tinykv/proto/import_sstpbb\x06proto3"
 
 var (
@@ -1255,7 +1314,7 @@ func file_import_sstpb_proto_rawDescGZIP() []byte {
 }
 
 var file_import_sstpb_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_import_sstpb_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_import_sstpb_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_import_sstpb_proto_goTypes = []any{
 	(DownloadRequestType)(0),              // 0: import_sstpb.DownloadRequestType
 	(Pair_OP)(0),                          // 1: import_sstpb.Pair.OP
@@ -1272,18 +1331,19 @@ var file_import_sstpb_proto_goTypes = []any{
 	(*SetDownloadSpeedLimitRequest)(nil),  // 12: import_sstpb.SetDownloadSpeedLimitRequest
 	(*SetDownloadSpeedLimitResponse)(nil), // 13: import_sstpb.SetDownloadSpeedLimitResponse
 	(*MultiIngestRequest)(nil),            // 14: import_sstpb.MultiIngestRequest
-	(*IngestResponse)(nil),                // 15: import_sstpb.IngestResponse
-	(*DuplicateDetectRequest)(nil),        // 16: import_sstpb.DuplicateDetectRequest
-	(*KvPair)(nil),                        // 17: import_sstpb.KvPair
-	(*DuplicateDetectResponse)(nil),       // 18: import_sstpb.DuplicateDetectResponse
-	(*metapb.RegionEpoch)(nil),            // 19: metapb.RegionEpoch
-	(*brpb.StorageBackend)(nil),           // 20: backup.StorageBackend
-	(*kvrpcpb.Context)(nil),               // 21: kvrpcpb.Context
-	(*errorpb.Error)(nil),                 // 22: errorpb.Error
+	(*IngestRequest)(nil),                 // 15: import_sstpb.IngestRequest
+	(*IngestResponse)(nil),                // 16: import_sstpb.IngestResponse
+	(*DuplicateDetectRequest)(nil),        // 17: import_sstpb.DuplicateDetectRequest
+	(*KvPair)(nil),                        // 18: import_sstpb.KvPair
+	(*DuplicateDetectResponse)(nil),       // 19: import_sstpb.DuplicateDetectResponse
+	(*metapb.RegionEpoch)(nil),            // 20: metapb.RegionEpoch
+	(*brpb.StorageBackend)(nil),           // 21: backup.StorageBackend
+	(*kvrpcpb.Context)(nil),               // 22: kvrpcpb.Context
+	(*errorpb.Error)(nil),                 // 23: errorpb.Error
 }
 var file_import_sstpb_proto_depIdxs = []int32{
 	2,  // 0: import_sstpb.SSTMeta.range:type_name -> import_sstpb.Range
-	19, // 1: import_sstpb.SSTMeta.region_epoch:type_name -> metapb.RegionEpoch
+	20, // 1: import_sstpb.SSTMeta.region_epoch:type_name -> metapb.RegionEpoch
 	1,  // 2: import_sstpb.Pair.op:type_name -> import_sstpb.Pair.OP
 	5,  // 3: import_sstpb.WriteBatch.pairs:type_name -> import_sstpb.Pair
 	3,  // 4: import_sstpb.WriteRequest.meta:type_name -> import_sstpb.SSTMeta
@@ -1291,32 +1351,36 @@ var file_import_sstpb_proto_depIdxs = []int32{
 	3,  // 6: import_sstpb.WriteResponse.metas:type_name -> import_sstpb.SSTMeta
 	3,  // 7: import_sstpb.DownloadRequest.sst:type_name -> import_sstpb.SSTMeta
 	9,  // 8: import_sstpb.DownloadRequest.rewrite_rule:type_name -> import_sstpb.RewriteRule
-	20, // 9: import_sstpb.DownloadRequest.storage_backend:type_name -> backup.StorageBackend
+	21, // 9: import_sstpb.DownloadRequest.storage_backend:type_name -> backup.StorageBackend
 	0,  // 10: import_sstpb.DownloadRequest.request_type:type_name -> import_sstpb.DownloadRequestType
 	2,  // 11: import_sstpb.DownloadResponse.range:type_name -> import_sstpb.Range
 	4,  // 12: import_sstpb.DownloadResponse.error:type_name -> import_sstpb.Error
-	21, // 13: import_sstpb.MultiIngestRequest.context:type_name -> kvrpcpb.Context
+	22, // 13: import_sstpb.MultiIngestRequest.context:type_name -> kvrpcpb.Context
 	3,  // 14: import_sstpb.MultiIngestRequest.ssts:type_name -> import_sstpb.SSTMeta
-	22, // 15: import_sstpb.IngestResponse.error:type_name -> errorpb.Error
-	21, // 16: import_sstpb.DuplicateDetectRequest.context:type_name -> kvrpcpb.Context
-	22, // 17: import_sstpb.DuplicateDetectResponse.region_error:type_name -> errorpb.Error
-	4,  // 18: import_sstpb.DuplicateDetectResponse.key_error:type_name -> import_sstpb.Error
-	17, // 19: import_sstpb.DuplicateDetectResponse.pairs:type_name -> import_sstpb.KvPair
-	7,  // 20: import_sstpb.ImportSST.Write:input_type -> import_sstpb.WriteRequest
-	10, // 21: import_sstpb.ImportSST.Download:input_type -> import_sstpb.DownloadRequest
-	12, // 22: import_sstpb.ImportSST.SetDownloadSpeedLimit:input_type -> import_sstpb.SetDownloadSpeedLimitRequest
-	14, // 23: import_sstpb.ImportSST.MultiIngest:input_type -> import_sstpb.MultiIngestRequest
-	16, // 24: import_sstpb.ImportSST.DuplicateDetect:input_type -> import_sstpb.DuplicateDetectRequest
-	8,  // 25: import_sstpb.ImportSST.Write:output_type -> import_sstpb.WriteResponse
-	11, // 26: import_sstpb.ImportSST.Download:output_type -> import_sstpb.DownloadResponse
-	13, // 27: import_sstpb.ImportSST.SetDownloadSpeedLimit:output_type -> import_sstpb.SetDownloadSpeedLimitResponse
-	15, // 28: import_sstpb.ImportSST.MultiIngest:output_type -> import_sstpb.IngestResponse
-	18, // 29: import_sstpb.ImportSST.DuplicateDetect:output_type -> import_sstpb.DuplicateDetectResponse
-	25, // [25:30] is the sub-list for method output_type
-	20, // [20:25] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	22, // 15: import_sstpb.IngestRequest.context:type_name -> kvrpcpb.Context
+	3,  // 16: import_sstpb.IngestRequest.sst:type_name -> import_sstpb.SSTMeta
+	23, // 17: import_sstpb.IngestResponse.error:type_name -> errorpb.Error
+	22, // 18: import_sstpb.DuplicateDetectRequest.context:type_name -> kvrpcpb.Context
+	23, // 19: import_sstpb.DuplicateDetectResponse.region_error:type_name -> errorpb.Error
+	4,  // 20: import_sstpb.DuplicateDetectResponse.key_error:type_name -> import_sstpb.Error
+	18, // 21: import_sstpb.DuplicateDetectResponse.pairs:type_name -> import_sstpb.KvPair
+	7,  // 22: import_sstpb.ImportSST.Write:input_type -> import_sstpb.WriteRequest
+	10, // 23: import_sstpb.ImportSST.Download:input_type -> import_sstpb.DownloadRequest
+	12, // 24: import_sstpb.ImportSST.SetDownloadSpeedLimit:input_type -> import_sstpb.SetDownloadSpeedLimitRequest
+	14, // 25: import_sstpb.ImportSST.MultiIngest:input_type -> import_sstpb.MultiIngestRequest
+	15, // 26: import_sstpb.ImportSST.Ingest:input_type -> import_sstpb.IngestRequest
+	17, // 27: import_sstpb.ImportSST.DuplicateDetect:input_type -> import_sstpb.DuplicateDetectRequest
+	8,  // 28: import_sstpb.ImportSST.Write:output_type -> import_sstpb.WriteResponse
+	11, // 29: import_sstpb.ImportSST.Download:output_type -> import_sstpb.DownloadResponse
+	13, // 30: import_sstpb.ImportSST.SetDownloadSpeedLimit:output_type -> import_sstpb.SetDownloadSpeedLimitResponse
+	16, // 31: import_sstpb.ImportSST.MultiIngest:output_type -> import_sstpb.IngestResponse
+	16, // 32: import_sstpb.ImportSST.Ingest:output_type -> import_sstpb.IngestResponse
+	19, // 33: import_sstpb.ImportSST.DuplicateDetect:output_type -> import_sstpb.DuplicateDetectResponse
+	28, // [28:34] is the sub-list for method output_type
+	22, // [22:28] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_import_sstpb_proto_init() }
@@ -1334,7 +1398,7 @@ func file_import_sstpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_import_sstpb_proto_rawDesc), len(file_import_sstpb_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -32,6 +32,7 @@ const (
 	ImportSST_Download_FullMethodName              = "/import_sstpb.ImportSST/Download"
 	ImportSST_SetDownloadSpeedLimit_FullMethodName = "/import_sstpb.ImportSST/SetDownloadSpeedLimit"
 	ImportSST_MultiIngest_FullMethodName           = "/import_sstpb.ImportSST/MultiIngest"
+	ImportSST_Ingest_FullMethodName                = "/import_sstpb.ImportSST/Ingest"
 	ImportSST_DuplicateDetect_FullMethodName       = "/import_sstpb.ImportSST/DuplicateDetect"
 )
 
@@ -49,6 +50,8 @@ type ImportSSTClient interface {
 	SetDownloadSpeedLimit(ctx context.Context, in *SetDownloadSpeedLimitRequest, opts ...grpc.CallOption) (*SetDownloadSpeedLimitResponse, error)
 	// Makes staged pairs committed versions, without locks or checks for conflicts. Without any, it only shows that the call exists.
 	MultiIngest(ctx context.Context, in *MultiIngestRequest, opts ...grpc.CallOption) (*IngestResponse, error)
+	// MultiIngest for one set of pairs. Clients fall back on it if a store was down when they checked for MultiIngest.
+	Ingest(ctx context.Context, in *IngestRequest, opts ...grpc.CallOption) (*IngestResponse, error)
 	// Returns the versions of the keys that an import has overwritten, or written twice.
 	DuplicateDetect(ctx context.Context, in *DuplicateDetectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DuplicateDetectResponse], error)
 }
@@ -104,6 +107,16 @@ func (c *importSSTClient) MultiIngest(ctx context.Context, in *MultiIngestReques
 	return out, nil
 }
 
+func (c *importSSTClient) Ingest(ctx context.Context, in *IngestRequest, opts ...grpc.CallOption) (*IngestResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(IngestResponse)
+	err := c.cc.Invoke(ctx, ImportSST_Ingest_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *importSSTClient) DuplicateDetect(ctx context.Context, in *DuplicateDetectRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DuplicateDetectResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &ImportSST_ServiceDesc.Streams[1], ImportSST_DuplicateDetect_FullMethodName, cOpts...)
@@ -137,6 +150,8 @@ type ImportSSTServer interface {
 	SetDownloadSpeedLimit(context.Context, *SetDownloadSpeedLimitRequest) (*SetDownloadSpeedLimitResponse, error)
 	// Makes staged pairs committed versions, without locks or checks for conflicts. Without any, it only shows that the call exists.
 	MultiIngest(context.Context, *MultiIngestRequest) (*IngestResponse, error)
+	// MultiIngest for one set of pairs. Clients fall back on it if a store was down when they checked for MultiIngest.
+	Ingest(context.Context, *IngestRequest) (*IngestResponse, error)
 	// Returns the versions of the keys that an import has overwritten, or written twice.
 	DuplicateDetect(*DuplicateDetectRequest, grpc.ServerStreamingServer[DuplicateDetectResponse]) error
 	mustEmbedUnimplementedImportSSTServer()
@@ -160,6 +175,9 @@ func (UnimplementedImportSSTServer) SetDownloadSpeedLimit(context.Context, *SetD
 }
 func (UnimplementedImportSSTServer) MultiIngest(context.Context, *MultiIngestRequest) (*IngestResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method MultiIngest not implemented")
+}
+func (UnimplementedImportSSTServer) Ingest(context.Context, *IngestRequest) (*IngestResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Ingest not implemented")
 }
 func (UnimplementedImportSSTServer) DuplicateDetect(*DuplicateDetectRequest, grpc.ServerStreamingServer[DuplicateDetectResponse]) error {
 	return status.Error(codes.Unimplemented, "method DuplicateDetect not implemented")
@@ -246,6 +264,24 @@ func _ImportSST_MultiIngest_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ImportSST_Ingest_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IngestRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ImportSSTServer).Ingest(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ImportSST_Ingest_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ImportSSTServer).Ingest(ctx, req.(*IngestRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ImportSST_DuplicateDetect_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(DuplicateDetectRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -275,6 +311,10 @@ var ImportSST_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "MultiIngest",
 			Handler:    _ImportSST_MultiIngest_Handler,
+		},
+		{
+			MethodName: "Ingest",
+			Handler:    _ImportSST_Ingest_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
