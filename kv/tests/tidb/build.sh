@@ -14,6 +14,7 @@ cd "$(dirname "$0")"
 # Other flags would compile everything again. Leaving out debugging information saves time and space.
 export GOFLAGS=-trimpath GOWORK=off GOGC=400
 
+trap 'rm -f "$output.log"' EXIT
 echo "building $1. The first time this downloads TiDB, and compiles it for about 9 minutes on two cores; TIDB=path uses your own" >&2
 if ! packages=$(${GO:-go} list -deps "$package" 2>"$output.log"); then
 	echo "cannot download TiDB ($(grep -v '^go: downloading' "$output.log" | head -n 1 | cut -c 1-300)): connect to a network, or set TIDB=path" >&2
@@ -27,5 +28,4 @@ ${GO:-go} build -v -gcflags=all=-dwarf=false -ldflags='-s -w' -o "$output" "$pac
 	*) [ $((${n:=1} % 50)) != 0 ] || echo "  $n of at most $(echo "$packages" | grep -c .) packages"; n=$((n + 1)) ;;
 	esac
 done >&2
-rm -f "$output.log"
 [ -x "$output" ]

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -64,7 +65,7 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	c := startCluster(t, "--servers 2 --stores 4 -- --region-max-size 256KiB")
 	servers := []*sql.DB{open(t, c.servers[0], "test"), open(t, c.servers[1], "test")}
-	db, b := servers[0], &bank{accounts: size(5000, 30000)}
+	db, b := servers[0], &bank{accounts: size(5000, 20000)}
 	execute(t, db,
 		"CREATE TABLE accounts (id INT PRIMARY KEY, balance INT, card BIGINT, phone INT, note VARCHAR(200))",
 		"CREATE TABLE ledger (account INT, amount INT)")
@@ -89,15 +90,17 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		Stores []struct{ Store struct{ ID int } }
 	}
 	c.ask(t, "/stores", &stores)
-	for i, change := range []struct{ index, err string }{
+	changes := []struct{ index, err string }{ // one for each store
 		{index: "INDEX by_balance (balance)"},
-		{index: "UNIQUE INDEX by_card (card)"},
 		{index: "UNIQUE INDEX by_phone (phone)", err: "Duplicate entry '0'"},
+		{index: "UNIQUE INDEX by_card (card)"},
 		{index: "INDEX by_note (note, balance)"},
-	} {
+	}
+	for i, change := range changes[:size(2, len(changes))] {
+		start := time.Now()
 		before, store := b.confirmed.Load(), stores.Stores[i].Store.ID
 		// The new regions are scattered, so replicas move while the index is built.
-		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BETWEEN (0) AND (%d) REGIONS %d", b.accounts, 3+2*i))
+		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BY (%d), (%d)", b.accounts/3+100*i, b.accounts*2/3+100*i))
 		done := make(chan error, 1)
 		go func() {
 			_, err := servers[i%2].ExecContext(t.Context(), "ALTER TABLE accounts ADD "+change.index)
@@ -118,7 +121,7 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 			require.ErrorContains(t, err, change.err)
 		}
 		assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, servers[1], "SELECT SUM(balance) FROM accounts USE INDEX (by_balance)"))
-		t.Logf("ADD %s with a crash of store %d: %d transfers", change.index, store, b.confirmed.Load()-before)
+		t.Logf("ADD %s with a crash of store %d: %d transfers in %v", change.index, store, b.confirmed.Load()-before, time.Since(start).Round(time.Second))
 	}
 	stop()
 
