@@ -202,15 +202,18 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 
 func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	replay := failed.Replay
+	if len(failed.TestReplays) > 0 {
+		replay = failed.TestReplays[0] // it has the seed
+	}
 	if i := slices.IndexFunc(failed.Traces, func(name string) bool { return strings.HasSuffix(name, ".trace") }); i >= 0 {
 		replay = "make replay FILE=" + failed.Traces[i]
 	}
-	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n\nThe mistake is in %s of the scratch copy.\n\n", h.Stage, failed.Test, failed.Outcome,
+	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n\n", h.Stage, failed.Test, failed.Outcome,
 		strings.TrimSpace(failed.Message), strings.Join(h.stage.Files(), " or "))
 	fmt.Fprintf(out, "  go there           cd %s\n", h.scratch.Root)
 	fmt.Fprintf(out, "  replay the run     %s\n", replay)
 	fmt.Fprintf(out, "  check your repair  make hunt\n")
-	fmt.Fprintf(out, "  a hint             make project%s\n", h.Stage)
+	fmt.Fprintf(out, "  a hint             make project%s    (the names of the other tests that fail)\n", h.Stage)
 	fmt.Fprintf(out, "  give up            make hunt ANSWER=1\n")
 }
 

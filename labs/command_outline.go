@@ -67,6 +67,8 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 	}
 	if len(outline.Added) == 0 {
 		fmt.Fprintf(out, "Nothing to add: you have the outline of stage %s.\n", s.ID)
+	} else {
+		fmt.Fprintln(out, "Your code is unchanged, and no test needs these helpers: write and call those that you want, and delete the others.")
 	}
 	return nil
 }

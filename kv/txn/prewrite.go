@@ -95,7 +95,7 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //
 //   - The request is late, and the transaction has ended on the key: CommittedError, or WriteConflictError with SelfRolledBack and
 //     StartTS as both conflict timestamps.
-//   - Another transaction has locked the key, and may still commit it: KeyIsLockedError.
+//   - Another transaction has locked the key, with a lock of any kind or age: KeyIsLockedError.
 //   - The key has a write record of any kind above StartTS, so an update could be lost: WriteConflictError with Optimistic, about
 //     the newest record.
 //   - The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
@@ -152,7 +152,7 @@ func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest,
 	case held == nil:
 		err = checkHistory(reader, req, t)
 	case held.StartTS != req.StartTS:
-		err = req.unlessCommitted(reader, t, &KeyIsLockedError{Key: m.Key, Lock: *held})
+		err = req.unlessEnded(reader, t, &KeyIsLockedError{Key: m.Key, Lock: *held})
 	}
 	if err := req.review(reader, &t, held, err); err != nil || t.existing != nil || m.Op == OpCheckNotExists {
 		return t, err
@@ -185,7 +185,7 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 			conflict = &WriteConflictError{StartTS: req.StartTS, Key: t.Key, Primary: req.Primary, Reason: Optimistic,
 				ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
 		}
-		if err := req.unlessCommitted(reader, t, conflict); err != nil {
+		if err := req.unlessEnded(reader, t, conflict); err != nil {
 			return err
 		}
 	}
@@ -199,9 +199,9 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	return err
 }
 
-// unlessCommitted returns the verdict on a late request if the transaction has ended on the key, and otherwise err, which may be
+// unlessEnded returns the verdict on a late request if the transaction has ended on the key, and otherwise err, which may be
 // nil.
-func (req *PrewriteRequest) unlessCommitted(reader *mvcc.Reader, t target, err error) error {
+func (req *PrewriteRequest) unlessEnded(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {
 	case readErr != nil:

@@ -13,7 +13,8 @@ import (
 
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4b", 400, func(c *explain.Case) {
-		txnmodel.Run(c, txnmodel.Rules{Get: waits, Prewrite: conflicts, Commit: visible, Reported: reported})
+		txnmodel.Run(c, txnmodel.Rules{Get: waits, Prewrite: conflicts, Commit: visible, Reported: reported,
+			Late: stays, Insert: insert, AllOrNone: allOrNone})
 	})
 }
 

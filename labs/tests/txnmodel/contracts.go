@@ -140,6 +140,14 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 			want.MinCommitTS = ts
 		}
 	}
+	switch conflict, _ := errors.AsType[*txn.WriteConflictError](failure); {
+	case len(commits) > 0 || conflict != nil && conflict.Reason == txn.SelfRolledBack:
+		s.Rule = s.rules.Late
+	case errors.As(failure, new(*txn.AlreadyExistError)):
+		s.Rule = s.rules.Insert
+	case failure == nil && got.err == nil:
+		s.Rule = s.rules.AllOrNone
+	}
 	if len(commits) > 0 || failure != nil || want.Locked != nil {
 		byKey := func(a, b *txn.KeyIsLockedError) int { return bytes.Compare(a.Key, b.Key) }
 		slices.SortFunc(want.Locked, byKey)

@@ -26,6 +26,9 @@ import (
 type Rules struct {
 	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
 
+	// A prewrite breaks one of these if it meets no conflict: it is late, it inserts a key that has a value, or only locks decide it.
+	Late, Insert, AllOrNone explain.Rule
+
 	Reported explain.Rule // errors of the storage, and all that commands have in common
 }
 
