@@ -18,6 +18,9 @@ func TestNodeThatHasLostCommittedEntriesVotesForNoLogWithoutThem(t *testing.T) {
 		r.tick()
 	}
 	assert.Equal(t, StateFollower, r.role, "it doesn't campaign")
+	assert.ErrorIs(t, r.campaignNow(), ErrNotPromotable, "nor on request")
+	require.NoError(t, r.step(&Message{Type: MsgTimeoutNow, From: 1, To: 2, Term: 1}))
+	assert.Equal(t, StateFollower, r.role, "nor for a leader that still trusts its acknowledgements")
 	require.NoError(t, r.step(&Message{Type: MsgVote, From: 3, To: 2, Term: 2, Index: 4, LogTerm: 1}))
 	assert.Equal(t, None, r.vote)
 	require.NoError(t, r.step(&Message{Type: MsgVote, From: 1, To: 2, Term: 2, Index: 5, LogTerm: 1}))

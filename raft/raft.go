@@ -148,7 +148,7 @@ func (r *raft) tick() {
 	r.tickForwardedReads()
 	if r.electionElapsed >= r.electionTimeout {
 		r.resetElectionTimer()
-		if r.promotable() && r.mayLead(r.log.last()) {
+		if r.promotable() {
 			r.campaign(false)
 		}
 	}
