@@ -7,9 +7,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/region"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/kv/txn/mvcc"
@@ -29,11 +31,18 @@ const (
 	holderWait = time.Second
 	// queueWait bounds how long such a request keeps its place in a queue that moves.
 	queueWait = 10 * time.Second
+	// maxQueued bounds the requests that wait for pessimistic locks. If they filled a stream, the commit for which they wait would
+	// be stuck behind them.
+	maxQueued = streamRequests * 3 / 4
 )
+
+// errQueueFull refuses a request that has had no effect.
+var errQueueFull = &region.BusyError{Reason: "too many requests wait for locks"}
 
 // lockWaits holds the requests that wait for locks. Its methods may be called from any goroutine.
 type lockWaits struct {
 	brief, holder time.Duration // briefWait and holderWait, except in tests and with Options.NoBriefWaits
+	queued        atomic.Int64  // see maxQueued
 
 	mu    sync.Mutex // guards table
 	table *lockwait.Table
@@ -115,14 +124,14 @@ func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *t
 }
 
 // lockKeys executes txn.LockKeys until it succeeds, fails for a reason other than a lock, or has waited long enough. Errors:
-// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; those of execute.
+// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; those of execute.
 func (s *Server) lockKeys(ctx context.Context, req *kvrpcpb.PessimisticLockRequest, lock txn.LockRequest, keys [][]byte) ([]txn.LockedKey, error) {
 	r, woken, leave := s.lockWaits.request(lock.StartTS, req.GetContext().GetResourceGroupTag())
 	defer leave()
 	begun, timeout := time.Now(), s.lockWaits.timeout(req.GetWaitTimeout())
 	var waited time.Duration
 	var slowHolder uint64 // the transaction that had the lock before the last wait, if that wait has timed out
-	for {
+	for counted := false; ; counted = true {
 		var locked []txn.LockedKey
 		var wait *lockwait.Wait
 		// The time to live counts from the start of the transaction: without this, a lock might expire before it is granted.
@@ -139,6 +148,12 @@ func (s *Server) lockKeys(ctx context.Context, req *kvrpcpb.PessimisticLockReque
 		})
 		if wait == nil || err != nil && wait.LockedBy == slowHolder {
 			return locked, err
+		}
+		if !counted {
+			defer s.lockWaits.queued.Add(-1)
+			if s.lockWaits.queued.Add(1) > maxQueued {
+				return nil, errQueueFull
+			}
 		}
 		deadlock, stop := s.detectDeadlock(ctx, *wait, lock.First)
 		outcome := "released"

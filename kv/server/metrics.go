@@ -36,7 +36,7 @@ type Metrics struct {
 	overloads atomic.Uint64
 }
 
-// Overloads returns how many requests were refused because too many were in progress, or there was no memory for their responses.
+// Overloads returns how many requests were refused because too many were in progress or waited, or there was no memory for their responses.
 func (m *Metrics) Overloads() uint64 { return m.overloads.Load() }
 
 // NewMetrics returns metrics that are zero.
@@ -96,7 +96,7 @@ func (m *Metrics) observe(method string, took time.Duration, err error, req any)
 		outcome = "ok"
 	case regionError(err, req) != nil:
 		outcome = "region_error"
-		if errors.Is(err, errTooManyRequests) || errors.Is(err, errNoMemory) {
+		if errors.Is(err, errTooManyRequests) || errors.Is(err, errNoMemory) || errors.Is(err, errQueueFull) {
 			m.overloads.Add(1)
 		}
 	case toStatus(err) != nil:

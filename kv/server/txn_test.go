@@ -201,6 +201,31 @@ func TestRequestWaitsForALock(t *testing.T) {
 	srv.waiting(0)
 }
 
+// A stream runs only so many requests at once. Those that wait must leave room for the one that ends their wait.
+func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, storage, Options{})
+	srv.server.lockWaits.holder = testTimeout
+	srv.prewrite(10, "a")
+	var requests []*batchRequest
+	for i := range uint64(streamRequests) {
+		requests = append(requests, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_PessimisticLock{
+			PessimisticLock: &kvrpcpb.PessimisticLockRequest{
+				PrimaryLock: []byte("a"), StartVersion: 20 + i, ForUpdateTs: 20 + i, Mutations: []*kvrpcpb.Mutation{{Key: []byte("a")}},
+			},
+		}})
+	}
+	stream := srv.stream()
+	send(t, stream, 1, requests...)
+	refused, _ := receive(t, stream, streamRequests-maxQueued)
+	for _, answer := range refused {
+		require.NotNil(t, answer.GetPessimisticLock().GetRegionError().GetServerIsBusy(), "%v", answer)
+	}
+	send(t, stream, 0, getRequest("b"))
+	answers, _ := receive(t, stream, 1)
+	assert.NotNil(t, answers[0].GetRawGet())
+}
+
 // The request that is woken finds a newer version and fails. The next one must not wait forever.
 func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	storage, _ := newEngineStorage(t)
