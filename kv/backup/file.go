@@ -166,7 +166,8 @@ func NewReader(in io.Reader) *Reader {
 	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)
 	got := make([]byte, len(magic))
 	if r.err = r.read(got); r.err == nil && string(got) != magic {
-		r.err = fmt.Errorf("%w: the file begins with %q, not with %q", ErrDamaged, got, magic)
+		// A client of the import service can name any file of the store's machine, so the error doesn't quote it.
+		r.err = fmt.Errorf("%w: the file doesn't begin with %q", ErrDamaged, magic)
 	}
 	return r
 }
