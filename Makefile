@@ -169,7 +169,7 @@ chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
 
 recovery: ## lose the majority of the stores, and rebuild the regions | RUNS=100 SEED=1
 	$(GO) test -count=1 -run '^TestSurvivorOfThree' ./kv
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
 
 ## Checks of the course
 

@@ -74,6 +74,32 @@ func TestLossOfAMajority(t *testing.T) {
 	}
 }
 
+// An administrator may well start the new stores before typing yes. A plan without them would give their keys a second region.
+func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a second: make recovery")
+	}
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.other.takeDown(forGood, (*process).kill)
+		kv, network := s.connectAdministrator()
+		var out bytes.Buffer
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out, Confirm: func() error {
+			for _, old := range []*machine{s.follower, s.leader} {
+				s.awaitStart(s.addStore())
+				require.NoError(s.t, s.currentScheduler().DrainStore(old.id()))
+			}
+			time.Sleep(2 * time.Minute)
+			require.Empty(s.t, slices.Concat(s.leader.store().Views(), s.follower.store().Views()))
+			return nil
+		}}
+		require.NoError(s.t, r.RemoveFailedStores(s.ctx, []uint64{s.other.id()}))
+		_, found, err := kv.Raw().Get(s.ctx, []byte("k"))
+		require.NoError(s.t, err)
+		assert.True(s.t, found, out.String())
+		assert.NotContains(s.t, out.String(), "ALL ITS DATA IS LOST")
+	})
+}
+
 // loss is one run. Each key has one writer, which puts the values 1, 2, 3 ...
 type loss struct {
 	*simulation
@@ -268,10 +294,7 @@ func (l *loss) recover(failed []*machine) {
 	for _, m := range failed {
 		ids = append(ids, m.id())
 	}
-	kv, sockets := l.connect("10.0.3.1", client.Options{})
-	network := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
-		return sockets.dial(l.ctx, addr)
-	}}
+	kv, network := l.connectAdministrator()
 	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
 	loseFourth := l.random.IntN(8) == 0
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
@@ -283,9 +306,7 @@ func (l *loss) recover(failed []*machine) {
 		r := admin.Recovery{Scheduler: kv.Scheduler(), Out: &out, Confirm: func() error { return nil }}
 		r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
 			if req.URL.Host == schedulerAddr {
-				w := httptest.NewRecorder()
-				httpapi.New(l.currentScheduler(), nil).ServeHTTP(w, req)
-				return w.Result(), nil
+				return network.RoundTrip(req)
 			}
 			if req.Method == http.MethodPost && l.survived == nil {
 				l.survived = l.survivingWrites()
@@ -316,6 +337,22 @@ func (l *loss) recover(failed []*machine) {
 		time.Sleep(time.Second)
 	}
 	require.NoError(l.t, err)
+}
+
+// connectAdministrator returns a client, and a transport to the HTTP servers of the stores and the scheduler.
+func (c *virtualCluster) connectAdministrator() (*client.Client, http.RoundTripper) {
+	kv, sockets := c.connect("10.0.3.1", client.Options{})
+	network := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+		return sockets.dial(c.ctx, addr)
+	}}
+	return kv, roundTripper(func(req *http.Request) (*http.Response, error) {
+		if req.URL.Host != schedulerAddr {
+			return network.RoundTrip(req)
+		}
+		w := httptest.NewRecorder()
+		httpapi.New(c.currentScheduler(), nil).ServeHTTP(w, req)
+		return w.Result(), nil
+	})
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)

@@ -8,6 +8,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"tinykv/kv/raftstore/recovery"
@@ -28,6 +28,8 @@ import (
 
 // recoveryStepLimit bounds one step of one store. The longest ones apply the end of all its logs.
 const recoveryStepLimit = 10 * time.Minute
+
+var errNoStore = errors.New("no store is left: start a new cluster, and use kv restore")
 
 // RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that path.
 type RecoveryState struct {
@@ -71,16 +73,16 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	if err := r.Confirm(); err != nil {
 		return err
 	}
-	if err := r.run(ctx, failed, states, saved); err != nil {
+	if err := r.run(ctx, failed, saved); err != nil {
 		return fmt.Errorf("%w; stores may be stopped until you run this command again", err)
 	}
 	return nil
 }
 
-func (r Recovery) run(ctx context.Context, failed []uint64, states map[uint64]RecoveryState, saved *RecoveryPlan) error {
+func (r Recovery) run(ctx context.Context, failed []uint64, saved *RecoveryPlan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
-		err := step(ctx, func(ctx context.Context) error {
+		err := retryStep(ctx, func(ctx context.Context) error {
 			return r.callScheduler(ctx, fmt.Sprintf("/store/%d/state?state=Tombstone&force", id))
 		})
 		if err != nil {
@@ -96,18 +98,13 @@ func (r Recovery) run(ctx context.Context, failed []uint64, states map[uint64]Re
 		}
 		fmt.Fprintln(r.Out, "A store of that plan has failed since, so another plan follows.")
 	}
-	stop, err := r.Scheduler.AllocID(ctx)
+	states, err := r.stopAll(ctx)
 	if err != nil {
 		return err
 	}
 	plan := &RecoveryPlan{Stops: map[uint64]uint64{}}
-	for _, id := range slices.Sorted(maps.Keys(states)) {
-		fmt.Fprintf(r.Out, "stopping store %d\n", id)
-		states[id], err = r.drive(ctx, id, "stop", RecoveryState{Stop: stop}, func(s RecoveryState) bool { return s.Stop != 0 })
-		if err != nil {
-			return err
-		}
-		plan.Stops[id] = states[id].Stop
+	for id, state := range states {
+		plan.Stops[id] = state.Stop
 	}
 	if savedPlan(states) != nil {
 		return errors.New("another removal of failed stores is running")
@@ -125,6 +122,30 @@ func (r Recovery) run(ctx context.Context, failed []uint64, states map[uint64]Re
 		return err
 	}
 	return r.awaitLeaders(ctx, failed)
+}
+
+// stopAll stops all stores that are not tombstones, and returns their states. It lists the stores again after each one: as long as any
+// store runs, replicas may move to one that has joined since the survey.
+func (r Recovery) stopAll(ctx context.Context) (map[uint64]RecoveryState, error) {
+	stop, err := r.Scheduler.AllocID(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for states := map[uint64]RecoveryState{}; ; {
+		stores, err := r.Scheduler.Stores(ctx)
+		if err != nil || len(stores) == 0 {
+			return nil, cmp.Or(err, errNoStore)
+		}
+		at := slices.IndexFunc(stores, func(s scheduler.StoreInfo) bool { return states[s.Store.ID].Stop == 0 })
+		if at < 0 {
+			return states, nil
+		}
+		id := stores[at].Store.ID
+		fmt.Fprintf(r.Out, "stopping store %d\n", id)
+		if states[id], err = r.drive(ctx, id, "stop", RecoveryState{Stop: stop}, func(s RecoveryState) bool { return s.Stop != 0 }); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // survey returns the states of all stores except the failed ones. It is an error if one of them doesn't answer, or a failed one does.
@@ -158,7 +179,7 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]Recov
 		}
 	}
 	if len(states) == 0 {
-		return nil, errors.New("no store is left: start a new cluster, and use kv restore")
+		return nil, errNoStore
 	}
 	for _, state := range states { // a scheduler that has lost its data doesn't list the failed stores
 		for _, replica := range state.Replicas {
@@ -256,7 +277,7 @@ func (r Recovery) drive(ctx context.Context, id uint64, path string, req Recover
 	if err != nil {
 		return state, err
 	}
-	err = step(ctx, func(ctx context.Context) (err error) {
+	err = retryStep(ctx, func(ctx context.Context) (err error) {
 		if state, err = r.state(ctx, id); err != nil || done(state) {
 			return err
 		}
@@ -273,7 +294,7 @@ func (r Recovery) drive(ctx context.Context, id uint64, path string, req Recover
 
 // awaitLeaders waits until the scheduler knows a surviving leader for every key.
 func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
-	return step(ctx, func(ctx context.Context) error {
+	return retryStep(ctx, func(ctx context.Context) error {
 		regions, err := r.Scheduler.AllRegions(ctx)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrRetry, err)
@@ -292,8 +313,8 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 	})
 }
 
-// step repeats try as retry does, for at most recoveryStepLimit.
-func step(ctx context.Context, try func(context.Context) error) error {
+// retryStep repeats try as retry does, for at most recoveryStepLimit.
+func retryStep(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryStepLimit)
 	defer cancel()
 	return retry(ctx, func() error { return try(ctx) })
@@ -322,12 +343,11 @@ func (r Recovery) callStore(ctx context.Context, id uint64, method, path string,
 }
 
 func (r Recovery) callScheduler(ctx context.Context, path string) error {
-	members, err := r.Scheduler.Members(ctx)
+	api, err := schedulerAPI(ctx, r.Scheduler)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRetry, err)
 	}
-	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
-	return r.call(ctx, http.MethodPost, leader+"/pd/api/v1"+path, nil, ignoreBody)
+	return r.call(ctx, http.MethodPost, api+path, nil, ignoreBody)
 }
 
 func (r Recovery) call(ctx context.Context, method, target string, body []byte, read func(io.Reader) error) error {

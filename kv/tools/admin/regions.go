@@ -147,12 +147,21 @@ func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error
 }
 
 func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
-	members, err := r.Scheduler.Members(ctx)
+	api, err := schedulerAPI(ctx, r.Scheduler)
 	if err != nil {
 		return err
 	}
+	return call(ctx, r.TLS, method, api+path, bytes.NewReader(body), read)
+}
+
+// schedulerAPI returns the URL of the leading scheduler's HTTP API, without its scheme.
+func schedulerAPI(ctx context.Context, c Scheduler) (string, error) {
+	members, err := c.Members(ctx)
+	if err != nil {
+		return "", err
+	}
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
-	return call(ctx, r.TLS, method, leader+"/pd/api/v1"+path, bytes.NewReader(body), read)
+	return leader + "/pd/api/v1", nil
 }
 
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {
