@@ -441,6 +441,18 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 	})
 }
 
+// Without its third replica the region would not survive the failure of its leader.
+func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
+		s.leader.cutOff(time.Hour, s.follower)
+		time.Sleep(2 * time.Minute)
+		s.leader.takeDown(time.Hour, (*process).kill)
+		time.Sleep(time.Second) // the client notices that its connection has ended
+		assert.NoError(s.t, s.put("k"))
+	})
+}
+
 func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		spare := s.addStore()

@@ -48,6 +48,7 @@ type Balancer struct {
 	small   []uint64             // regions that wait until fewer merges run
 
 	timeouts map[uint64]timeout // recent ones, by region
+	doubts   map[uint64]doubt   // recent ones, by peer
 	avoided  map[uint64]int64   // when a learner last failed on a store
 
 	groups map[string]map[uint64]bool // regions that were scattered, by group
@@ -68,7 +69,8 @@ type seen struct {
 // New returns a balancer without operators. The silence of a store counts from now at the earliest.
 func New(opts Options, now int64) *Balancer {
 	b := &Balancer{started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
-		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{}, timeouts: map[uint64]timeout{}, avoided: map[uint64]int64{}}
+		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{},
+		timeouts: map[uint64]timeout{}, doubts: map[uint64]doubt{}, avoided: map[uint64]int64{}}
 	b.SetOptions(opts)
 	return b
 }

@@ -28,7 +28,7 @@
 //	B2  a region has at most one operator. It ends when the region is changed by anyone else, when a step takes too long,
 //	    or when the store that should get a replica or the leadership fails
 //	B3  a store receives at most AddLimit replicas at a time
-//	B4  a replica is added before another one is removed, unless it replaces a broken one on the same store
+//	B4  a replica is added before another one is removed, unless it replaces one on the same store that two leaders couldn't reach
 //	B5  the same events lead to the same decisions
 //
 // A learner that remains when an operator ends, as after a restart of the scheduler, is promoted; then the region has a replica too many, and

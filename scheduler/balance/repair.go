@@ -21,6 +21,12 @@ type timeout struct {
 	at   int64
 }
 
+// doubt is a peer that has not responded to the leader on a store for DownAfter. The fault may be that of their link.
+type doubt struct {
+	leader uint64
+	at     int64
+}
+
 // isLowOnSpace reports whether a store should get no more replicas.
 func isLowOnSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
 
@@ -67,6 +73,7 @@ func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 func (b *Balancer) forgetFailures(now int64) {
 	before := now - failureMemory.Milliseconds()
 	maps.DeleteFunc(b.timeouts, func(_ uint64, t timeout) bool { return t.at <= before })
+	maps.DeleteFunc(b.doubts, func(_ uint64, d doubt) bool { return d.at <= before })
 	maps.DeleteFunc(b.avoided, func(_ uint64, at int64) bool { return at <= before })
 }
 
@@ -89,10 +96,23 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			o.Reason = reason
 			return o
 		case s.accepts && !all.hasSpare(r) && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now):
-			return all.operator(r, reason, s, nil) // an exception to B4: the new replica can only be on the same store
+			if b.failsSecondLeader(r, p) {
+				return all.operator(r, reason, s, nil) // an exception to B4: the new replica can only be on the same store
+			}
+			// If only a link is broken, the replica is good, and the region needs it as soon as this leader fails.
+			if others := all.successors(r); len(others) > 0 {
+				b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
+				return transfer(r, "try a replica that doesn't respond with another leader", others[0])
+			}
 		}
 	}
 	return nil
+}
+
+// failsSecondLeader reports whether a peer that an earlier leader has given up doesn't respond to the present one either.
+func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool {
+	d, doubted := b.doubts[p.ID]
+	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)
 }
 
 // whyLeave returns why a replica must leave its store, or "".
@@ -102,7 +122,7 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 		if b.isHopeless(c, r, p.StoreID, now) || late && t.step == (Step{AddLearner, p.StoreID}) && all.hasSpare(r) {
 			return "remove a learner that doesn't catch up"
 		}
-	case downFor(r, p, now) >= b.opts.DownAfter:
+	case downFor(r, p, now) >= b.opts.DownAfter || b.failsSecondLeader(r, p):
 		return "replace a replica that doesn't respond"
 	case all.get(p.StoreID).outOfSpace:
 		return "leave a full store"
