@@ -36,7 +36,7 @@ const (
 type Request struct {
 	Kind     int64
 	Plan     []byte
-	Ranges   []region.Range // of user keys; they ascend and don't overlap
+	Ranges   []region.Range // of user keys; read from first to last, or from last to first by a descending scan
 	Read     txn.Read
 	PageRows uint64 // Select ends after about this many rows of its result; 0 for no limit
 
@@ -57,11 +57,8 @@ type Result struct {
 // Errors: txn.KeyIsLockedError for the first lock in the way; expr.ErrUnsupported, expr.ErrInvalid, table.ErrMalformed; those of
 // the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
-	for i, r := range req.Ranges {
-		inverted := len(r.End) > 0 && bytes.Compare(r.Start, r.End) > 0
-		if inverted || i > 0 && (len(req.Ranges[i-1].End) == 0 || bytes.Compare(req.Ranges[i-1].End, r.Start) > 0) {
-			return Result{}, fmt.Errorf("%w: the ranges don't ascend at %x", expr.ErrInvalid, r.Start)
-		}
+	if !ascend(req.Ranges) {
+		req.PageRows = 0 // one key couldn't say what is done
 	}
 	c := newCursor(snap, req)
 	var resp proto.Message
@@ -76,11 +73,24 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 	default:
 		err = fmt.Errorf("%w requests of type %d", expr.ErrUnsupported, req.Kind)
 	}
+	if err == nil && c.rest != nil && !ascend(req.Ranges) {
+		err = fmt.Errorf("%w a result this large for ranges that don't ascend", expr.ErrUnsupported)
+	}
 	if err != nil {
 		return Result{}, err
 	}
 	data, err := proto.Marshal(resp)
 	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
+}
+
+// ascend reports whether each range ends before the next one begins.
+func ascend(ranges []region.Range) bool {
+	for i := 1; i < len(ranges); i++ {
+		if end := ranges[i-1].End; len(end) == 0 || bytes.Compare(end, ranges[i].Start) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 func decodePlan(data []byte, plan proto.Message) error {

@@ -96,12 +96,12 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor) ([]*stage, error) {
 	}
 	top, err := newScan(c, steps[0])
 	chain := []*stage{top}
-	for _, step := range steps[1:] {
+	for i, step := range steps[1:] {
 		if err != nil {
 			break
 		}
-		if _, partial := top.executor.(*aggregation); partial { // to filter or count the parts of groups would be wrong
-			return nil, fmt.Errorf("%w %v after an aggregation", expr.ErrUnsupported, step.GetTp())
+		if slices.ContainsFunc(steps[:i+1], isPartial) && step.GetTp() != tipb.ExecType_TypeProjection {
+			return nil, fmt.Errorf("%w %v after a partial result", expr.ErrUnsupported, step.GetTp())
 		}
 		switch step.GetTp() {
 		case tipb.ExecType_TypeSelection:
@@ -120,6 +120,11 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor) ([]*stage, error) {
 		chain = append(chain, top)
 	}
 	return chain, err
+}
+
+// isPartial reports whether a step may leave work to TiDB (invariant 2). To filter or count its rows would be wrong.
+func isPartial(step *tipb.Executor) bool {
+	return step.GetAggregation() != nil || step.GetTopN() != nil || len(step.GetLimit().GetPartitionBy()) > 0
 }
 
 func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.ExecutorExecutionSummary) {

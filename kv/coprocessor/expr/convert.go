@@ -72,7 +72,7 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		return table.NewString(nil), nil // the value 0 stands for an invalid one
 	case c == texts && isInteger && e.typ.Code == table.TypeBit:
 		var b []byte
-		for shift := (min(e.field.GetFlen(), 64) - 1) &^ 7; shift >= 0; shift -= 8 {
+		for shift := (max(0, min(e.field.GetFlen(), 64)) - 1) &^ 7; shift >= 0; shift -= 8 {
 			b = append(b, byte(d.Bits>>shift))
 		}
 		return table.NewString(b), nil
@@ -174,7 +174,7 @@ func (env *Env) truth(d datum) (bool, error) {
 	return d.Bits != 0, nil
 }
 
-// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The result is unsigned only in a UNION of unsigned columns.
+// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The class of its argument has done the work.
 func castToReal(_ *call, a datum) (datum, error) { return a, nil }
 
 // castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts the empty string.

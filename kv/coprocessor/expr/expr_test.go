@@ -1,0 +1,255 @@
+// Expressions at their edges. kv/tests/tidb compares many more with TiDB itself.
+
+package expr
+
+import (
+	bin "encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/cockroachdb/apd/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/coprocessor/table"
+	"tinykv/proto/tipb"
+)
+
+// A value is a datum with the type of its column.
+type value struct {
+	datum
+	field *tipb.FieldType
+}
+
+var (
+	signedType   = &tipb.FieldType{Tp: table.TypeLongLong}
+	unsignedType = &tipb.FieldType{Tp: table.TypeLongLong, Flag: table.UnsignedFlag}
+	none         = value{null, signedType}
+)
+
+func signed(i int64) value    { return value{table.NewInt(i), signedType} }
+func unsigned(u uint64) value { return value{table.NewUint(u), unsignedType} }
+func double(f float64) value  { return value{table.NewFloat(f), &tipb.FieldType{Tp: table.TypeDouble}} }
+func str(s string) value      { return value{table.NewString([]byte(s)), &tipb.FieldType{Tp: 15}} }
+func in2024(code int32, month, hour int) value {
+	return value{table.Time{Year: 2024, Month: month, Day: 1, Hour: hour}.Datum(), &tipb.FieldType{Tp: code}}
+}
+
+func enum(n uint64) value {
+	return value{table.NewUint(n), &tipb.FieldType{Tp: table.TypeEnum, Elems: [][]byte{[]byte("red"), []byte("blue")}}}
+}
+
+func decimal(s string) value {
+	d, _, _ := apd.NewFromString(s)
+	decoded, _, _ := table.Decode(table.NewDecimal(d).Append(nil))
+	return value{decoded, &tipb.FieldType{Tp: table.TypeDecimal}}
+}
+
+// apply returns a function or an aggregate of columns, and the row that has the arguments.
+func apply(node *tipb.Expr, args []value) (*tipb.Expr, table.Row) {
+	var row table.Row
+	for i, arg := range args {
+		row = append(row, arg.datum)
+		position := bin.BigEndian.AppendUint64(nil, uint64(i)|1<<63)
+		node.Children = append(node.Children, &tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: position, FieldType: arg.field})
+	}
+	return node, row
+}
+
+func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (datum, error) {
+	node, row := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: number, FieldType: result}, args)
+	e, err := env.Compile(node, len(row))
+	if err != nil {
+		return null, err
+	}
+	return e.Eval(row)
+}
+
+func numberOf(name string) int32 {
+	return signatures[slices.IndexFunc(signatures, func(s signature) bool { return s.name == name })].number
+}
+
+// outcome returns a result with its warnings, or an error, as text.
+func outcome(env *Env, d datum, err error) string {
+	if failure := (*Error)(nil); errors.As(err, &failure) {
+		return fmt.Sprint("error ", failure.Code)
+	} else if err != nil {
+		return err.Error()
+	}
+	result := "NULL"
+	if d.Kind != table.Null {
+		result = text(d)
+	}
+	for _, w := range env.Warnings {
+		result += fmt.Sprint(", warning ", w.Code)
+	}
+	return result
+}
+
+func TestFunctionsAtTheirEdges(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	require.NoError(t, err)
+	padded, bytewise := &tipb.FieldType{Collate: -46}, &tipb.FieldType{Collate: -63}
+	nines := strings.Repeat("9", 45)
+	for _, test := range []struct {
+		name   string
+		result *tipb.FieldType
+		args   []value
+		want   string
+	}{
+		{"LTInt", nil, []value{signed(-1), unsigned(math.MaxUint64)}, "1"},
+		{"GTInt", nil, []value{unsigned(1 << 63), signed(1)}, "1"},
+		{"EQInt", nil, []value{none, none}, "NULL"},
+		{"NullEQInt", nil, []value{none, none}, "1"},
+		{"NullEQInt", nil, []value{none, signed(0)}, "0"},
+		{"EQDecimal", nil, []value{decimal("1.0"), decimal("1.000")}, "1"},
+		{"EQString", padded, []value{str("a "), str("a")}, "1"},
+		{"EQString", bytewise, []value{str("a "), str("a")}, "0"},
+		{"EQString", padded, []value{enum(2), str("blue")}, "1"},
+		{"EQString", padded, []value{enum(0), str("")}, "1"},
+		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 1, 10), in2024(table.TypeDatetime, 1, 11)}, "1"},
+		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 7, 10), in2024(table.TypeDatetime, 7, 12)}, "1"},
+		{"InInt", nil, []value{signed(1), none, signed(1)}, "1"},
+		{"InInt", nil, []value{signed(1), none, signed(2)}, "NULL"},
+		{"InInt", nil, []value{signed(-1), unsigned(math.MaxUint64)}, "0"},
+		{"LikeSig", padded, []value{str("é"), str("_"), signed('\\')}, "1"},
+		{"LikeSig", bytewise, []value{str("é"), str("_"), signed('\\')}, "0"},
+		{"LikeSig", padded, []value{str("a "), str("a"), signed('\\')}, "0"},
+		{"LogicalAnd", nil, []value{none, signed(0)}, "0"},
+		{"LogicalAnd", nil, []value{none, signed(2)}, "NULL"},
+		{"LogicalOr", nil, []value{none, signed(2)}, "1"},
+		{"LogicalXor", nil, []value{signed(1), signed(2)}, "0"},
+		{"UnaryNot", nil, []value{none}, "NULL"},
+		{"IsFalse", nil, []value{none}, "0"},
+		{"IsTrue", nil, []value{str("0.5x")}, "1, warning 1292"},
+		{"PlusInt", nil, []value{signed(math.MaxInt64), signed(1)}, "error 1690"},
+		{"PlusInt", unsignedType, []value{unsigned(math.MaxUint64), signed(-1)}, "18446744073709551614"},
+		{"MinusInt", unsignedType, []value{unsigned(0), signed(1)}, "error 1690"},
+		{"MinusInt", signedType, []value{unsigned(0), signed(1)}, "-1"},
+		{"MultiplyInt", nil, []value{signed(math.MinInt64), signed(-1)}, "error 1690"},
+		{"IntDivideInt", unsignedType, []value{signed(-1), unsigned(2)}, "0"},
+		{"IntDivideInt", nil, []value{signed(1), signed(0)}, "NULL, warning 1365"},
+		{"ModIntSignedUnsigned", nil, []value{signed(-7), unsigned(4)}, "-3"},
+		{"UnaryMinusInt", nil, []value{unsigned(1 << 63)}, "-9223372036854775808"},
+		{"UnaryMinusInt", nil, []value{signed(math.MinInt64)}, "error 1690"},
+		{"MultiplyReal", nil, []value{double(1e200), double(1e200)}, "error 1690"},
+		{"DivideReal", nil, []value{double(1), double(0)}, "NULL, warning 1365"},
+		{"MinusDecimal", nil, []value{decimal("1"), decimal("0.05")}, "0.95"},
+		{"MultiplyDecimal", nil, []value{decimal("1.50"), decimal("-0.10")}, "-0.1500"},
+		{"MultiplyDecimal", nil, []value{decimal(nines), decimal(nines)}, "error 1690"},
+		{"ModDecimal", nil, []value{decimal("-7.5"), decimal("2")}, "-1.5"},
+		{"CastStringAsReal", nil, []value{str(" 1e2x ")}, "100, warning 1292"},
+		{"CastStringAsReal", nil, []value{str("1e999")}, "1.7976931348623157e+308, warning 1292"},
+		{"CastStringAsReal", nil, []value{str("")}, "0"},
+		{"CastIntAsDecimal", &tipb.FieldType{Flen: 4, Decimal: 2}, []value{signed(-12)}, "-12.00"},
+		{"CastIntAsDecimal", &tipb.FieldType{Flen: 4, Decimal: 2}, []value{signed(-123)}, "-99.99, warning 1690"},
+	} {
+		env := &Env{Flags: truncationIsWarning | divisionIsWarning, Zone: berlin}
+		d, err := evaluate(env, numberOf(test.name), test.result, test.args...)
+		assert.Equal(t, test.want, outcome(env, d, err), "%s %v", test.name, test.args)
+	}
+}
+
+func TestFlagsOfTheStatementChooseErrorWarningOrSilence(t *testing.T) {
+	for flags, want := range map[uint64]string{0: "error 1292", truncationIsWarning: "1, warning 1292", ignoreTruncation: "1"} {
+		env := &Env{Flags: flags}
+		d, err := evaluate(env, numberOf("CastStringAsReal"), nil, str("1x"))
+		assert.Equal(t, want, outcome(env, d, err), "flags %d", flags)
+	}
+	d, err := evaluate(&Env{}, numberOf("DivideReal"), nil, double(1), double(0))
+	assert.Equal(t, "error 1365", outcome(&Env{}, d, err))
+}
+
+func TestLikeAgreesWithARegularExpression(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	tokens := [][2]string{{"a", "a"}, {"é", "é"}, {"%", ".*"}, {"_", "."}, {`\%`, "%"}, {`\\`, `\\`}, {`\a`, "a"}}
+	for range 1000 {
+		var pattern, model string
+		for range random.IntN(6) {
+			token := tokens[random.IntN(len(tokens))]
+			pattern, model = pattern+token[0], model+token[1]
+		}
+		want := regexp.MustCompile("^" + model + "$")
+		for range 20 {
+			s := ""
+			for range random.IntN(6) {
+				s += []string{"a", "a", "é", "%", `\`}[random.IntN(5)]
+			}
+			require.Equal(t, want.MatchString(s), match([]byte(s), []byte(pattern), '\\', utf8.DecodeRune), "%q LIKE %q", s, pattern)
+		}
+	}
+}
+
+func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
+	caseless, blacklist := &tipb.FieldType{Collate: -45}, Blacklist(false)
+	for _, s := range signatures {
+		args := slices.Repeat([]value{none}, max(s.arity, 1))
+		_, err := evaluate(&Env{}, s.number, caseless, args...)
+		listed := slices.Contains(blacklist, s.function+"."+strings.ToLower(s.name))
+		if assert.Equal(t, listed, errors.Is(err, ErrUnsupported), "%s: %v", s.name, err) && listed {
+			assert.ErrorContains(t, err, s.name)
+		}
+	}
+	for name, numbers := range leftToTiDB {
+		_, err := evaluate(&Env{}, numbers[0][0], nil, none)
+		assert.ErrorContains(t, err, " "+name)
+		assert.Contains(t, blacklist, name)
+	}
+	_, err := evaluate(&Env{}, numberOf("EQString"), caseless, none, none)
+	assert.ErrorContains(t, err, "utf8mb4_general_ci")
+	assert.NotContains(t, Blacklist(true), "eq.eqstring")
+}
+
+// A plan may give any function arguments of any type, and a row may have other values than its types say.
+func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 0))
+	values := []value{
+		none, signed(0), signed(math.MinInt64), unsigned(math.MaxUint64), double(math.NaN()), double(1e308), str(""), str("%\xff\\"), enum(9),
+		decimal("0"), decimal(strings.Repeat("9", 81)), decimal("0." + strings.Repeat("1", 81)), decimal("-1." + strings.Repeat("1", 40)),
+		in2024(table.TypeTimestamp, 0, 31), {table.NewUint(3), &tipb.FieldType{Tp: table.TypeBit, Flen: math.MinInt32}},
+		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}},
+		{datum{Kind: table.Vector, Bytes: make([]byte, 4)}, &tipb.FieldType{Tp: table.TypeVector}},
+	}
+	pick := func() value {
+		v := values[random.IntN(len(values))]
+		if random.IntN(8) == 0 {
+			v.field = values[random.IntN(len(values))].field
+		}
+		return v
+	}
+	env := &Env{Flags: ignoreTruncation, Zone: time.FixedZone("", 3600)}
+	for _, s := range signatures {
+		for range 200 {
+			args := []value{pick(), pick(), pick()}[:max(s.arity, 1)]
+			result := &tipb.FieldType{Flen: random.Int32N(70) - 1, Decimal: random.Int32N(70) - 1, Flag: pick().field.Flag}
+			if d, err := evaluate(env, s.number, result, args...); err == nil {
+				_, _, err := table.Decode(d.Append(nil))
+				require.NoError(t, err, "the result of %s %v", s.name, args)
+			} else if s.build == nil {
+				break
+			}
+		}
+	}
+	for kind := tipb.ExprType_Count; kind <= tipb.ExprType_First; kind++ {
+		for range 500 {
+			node, _ := apply(&tipb.Expr{Tp: kind, FieldType: pick().field}, []value{pick()})
+			a, err := env.CompileAggregate(node, 1)
+			require.NoError(t, err)
+			var p Partial
+			for i := 0; i < 3 && err == nil; i++ {
+				var d datum
+				if d, err = a.Argument(table.Row{pick().datum}); err == nil {
+					_, err = a.Add(&p, d)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,119 @@
+// The coprocessor's call: how pages, locks and errors reach the client. Package coprocessor tests what it computes.
+
+package server
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"tinykv/kv/coprocessor"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/txn/mvcc"
+	coprocessorpb "tinykv/proto/coprocessor"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/proto/tikvpb"
+	"tinykv/proto/tipb"
+)
+
+func rowKey(id byte) []byte {
+	return append([]byte("t\x80\x00\x00\x00\x00\x00\x00\x01_r\x80\x00\x00\x00\x00\x00\x00"), id)
+}
+
+// storageWithRows has the empty rows 0 to 99, committed at 11. Row 100 is locked since 30.
+func storageWithRows(t *testing.T) engineStorage {
+	storage, _ := newEngineStorage(t)
+	var b engine.Batch
+	for id := range byte(100) {
+		mvcc.PutWrite(&b, mvcc.NewKey(rowKey(id)), 11, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{0}})
+	}
+	mvcc.PutLock(&b, mvcc.NewKey(rowKey(100)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: rowKey(100), StartTS: 30})
+	require.NoError(t, storage.Engine.Write(&b, engine.Synced))
+	return storage
+}
+
+// scanOfRows returns a request for a column that is the same datum in each row.
+func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Request {
+	plan, err := proto.Marshal(&tipb.DAGRequest{OutputOffsets: []uint32{0}, Executors: []*tipb.Executor{
+		{TblScan: &tipb.TableScan{Desc: descending, Columns: []*tipb.ColumnInfo{{ColumnId: 1, DefaultVal: datum}}}},
+	}})
+	require.NoError(t, err)
+	return &coprocessorpb.Request{
+		Tp: coprocessor.Select, Data: plan, StartTs: 20, Ranges: []*coprocessorpb.KeyRange{{Start: rowKey(0), End: rowKey(200)}},
+	}
+}
+
+// coprocess sends a request as a unary call and in a frame, and returns the response of both.
+func (srv *testServer) coprocess(req *coprocessorpb.Request) *coprocessorpb.Response {
+	srv.t.Helper()
+	resp, err := srv.kv.Coprocessor(srv.ctx(), req)
+	require.NoError(srv.t, err)
+	stream := srv.stream()
+	send(srv.t, stream, 1, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Coprocessor{Coprocessor: req}})
+	answers, _ := receive(srv.t, stream, 1)
+	require.True(srv.t, proto.Equal(resp, answers[1].GetCoprocessor()), "alone: %v; in a frame: %v", resp, answers[1])
+	return resp
+}
+
+func TestCoprocessorSaysWhichKeysAPageCovers(t *testing.T) {
+	srv := newTestServer(t, storageWithRows(t), Options{})
+	for descending, want := range map[bool][2][]byte{false: {rowKey(0), rowKey(10)}, true: {rowKey(90), rowKey(200)}} {
+		req := scanOfRows(t, nil, descending)
+		req.PagingSize = 10
+		done := srv.coprocess(req).Range
+		assert.Equal(t, want, [2][]byte{done.GetStart(), done.GetEnd()})
+		req.PagingSize = 100
+		assert.Nil(t, srv.coprocess(req).Range, "the last page")
+	}
+}
+
+func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
+	srv := newTestServer(t, storageWithRows(t), Options{})
+	req := scanOfRows(t, nil, false)
+	req.StartTs = 40
+	resp := srv.coprocess(req)
+	assert.Equal(t, rowKey(100), resp.Locked.GetKey())
+	assert.Empty(t, resp.Data)
+	assert.Empty(t, resp.OtherError)
+
+	req.Context = &kvrpcpb.Context{ResolvedLocks: []uint64{30}}
+	assert.NotEmpty(t, srv.coprocess(req).Data, "with the lock resolved")
+
+	srv.server.timestamps.SetSafePoint(50)
+	resp = srv.coprocess(req)
+	assert.Contains(t, resp.OtherError, "safe point")
+	assert.Nil(t, resp.RegionError)
+}
+
+// splitRecorder notes where its region was to be split.
+type splitRecorder struct {
+	engineStorage
+	keys chan []byte
+}
+
+func (s splitRecorder) SplitRegion(_ context.Context, _ *kvrpcpb.Context, keys [][]byte) ([]region.Region, error) {
+	s.keys <- keys[0]
+	return []region.Region{{ID: 1}, {ID: 2}}, nil
+}
+
+func TestCoprocessorSplitsARegionWhoseResultIsTooLargeWithoutPages(t *testing.T) {
+	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...) // a string with its length
+	req, storage := scanOfRows(t, mebibyte, false), splitRecorder{storageWithRows(t), make(chan []byte, 1)}
+	srv := newTestServer(t, storage, Options{})
+	resp, err := srv.kv.Coprocessor(srv.ctx(), req)
+	require.NoError(t, err)
+	require.Len(t, resp.RegionError.GetEpochNotMatch().GetCurrentRegions(), 2)
+	assert.Empty(t, resp.Data)
+	assert.Equal(t, []byte(mvcc.NewKey(rowKey(24))), <-storage.keys)
+
+	assert.Contains(t, newTestServer(t, storage.engineStorage, Options{}).coprocess(req).OtherError, "tidb_enable_paging", "standalone")
+
+	req.Ranges[0].End = rowKey(24)
+	resp, err = srv.kv.Coprocessor(srv.ctx(), req)
+	require.NoError(t, err)
+	assert.Greater(t, len(resp.Data), 24<<20, "the first part fits")
+}
