@@ -10,6 +10,8 @@ import (
 	"tinykv/kv/coprocessor"
 )
 
+const binaryCollationsHelp = "push down comparisons of strings and LIKE, too; they then fail in collations such as utf8mb4_general_ci"
+
 func newBlacklistCommand() *cobra.Command {
 	var binaryCollations bool
 	cmd := &cobra.Command{
@@ -24,7 +26,6 @@ other TiDB server that is running. Without it, a query fails if TiDB pushes down
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&binaryCollations, "binary-collations", false,
-		"push down comparisons of strings and LIKE, too; they then fail in collations such as utf8mb4_general_ci")
+	cmd.Flags().BoolVar(&binaryCollations, "binary-collations", false, binaryCollationsHelp)
 	return cmd
 }

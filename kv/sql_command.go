@@ -28,6 +28,7 @@ func newSQLCommand() *cobra.Command {
 	f := playFlags{engine: open.Default}
 	var program string
 	var servers int
+	var binaryCollations bool
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
 		Short: "Try SQL: the cluster of play with TiDB on top, and a prompt",
@@ -50,12 +51,13 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
 			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...), func(ctx context.Context, p playground) error {
-				return runSQL(ctx, p, t, program, servers)
+				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL(binaryCollations))
 			})
 		},
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
 	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the sessions of the prompt take turns on them")
+	cmd.Flags().BoolVar(&binaryCollations, "binary-collations", false, binaryCollationsHelp)
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
 	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+node.ExtraOptimizations())
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())
@@ -63,8 +65,8 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 	return cmd
 }
 
-// runSQL runs TiDB and the prompt. Only results go to the standard output.
-func runSQL(ctx context.Context, p playground, t terminal, program string, servers int) error {
+// runSQL runs TiDB, which begins with the statements of setup, and the prompt. Only results go to the standard output.
+func runSQL(ctx context.Context, p playground, t terminal, program string, servers int, setup string) error {
 	url, err := servePage(ctx, p.cluster, p.client)
 	if err != nil {
 		return err
@@ -76,7 +78,7 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	starting, started := signal.NotifyContext(ctx, os.Interrupt)
 	defer started()
 	cfg := tidb.Config{Program: program, Dir: filepath.Join(p.dir, "bootstrap"), Scheduler: p.cluster.SchedulerAddr()}
-	if err := tidb.Bootstrap(starting, cfg, coprocessor.BlacklistSQL(false)); err != nil {
+	if err := tidb.Bootstrap(starting, cfg, setup); err != nil {
 		return err
 	}
 	var databases []*sql.DB

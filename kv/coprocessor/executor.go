@@ -81,13 +81,8 @@ func (s *selection) next() (table.Row, bool, error) {
 		if !ok {
 			return nil, false, err
 		}
-		for i := 0; ok && i < len(s.conditions); i++ {
-			if ok, err = s.conditions[i].Holds(row); err != nil {
-				return nil, false, err
-			}
-		}
-		if ok {
-			return row, true, nil
+		if ok, err = expr.AllHold(s.conditions, row); ok || err != nil {
+			return row, ok, err
 		}
 	}
 }

@@ -43,6 +43,9 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	default:
 		resp.Range = &coprocessorpb.KeyRange{Start: task.Ranges[0].Start, End: result.Rest}
 	}
+	if err == nil {
+		s.metrics.results.Add(float64(len(resp.Data)))
+	}
 	return resp, err
 }
 

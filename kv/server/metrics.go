@@ -32,6 +32,7 @@ type Metrics struct {
 	running  prometheus.Gauge
 	frame    prometheus.Histogram
 	waits    *prometheus.CounterVec
+	results  prometheus.Counter
 
 	overloads atomic.Uint64
 }
@@ -64,6 +65,10 @@ func NewMetrics() *Metrics {
 			Name: "tinykv_lock_waits_total",
 			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, lock) and outcome (released, timeout, deadlock).",
 		}, []string{"request", "outcome"}),
+		results: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "tikv_coprocessor_response_bytes",
+			Help: "Bytes in the results of the coprocessor.",
+		}),
 	}
 }
 
@@ -74,6 +79,7 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	m.running.Describe(c)
 	m.frame.Describe(c)
 	m.waits.Describe(c)
+	m.results.Describe(c)
 }
 
 // Collect implements prometheus.Collector.
@@ -83,6 +89,7 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 	m.running.Collect(c)
 	m.frame.Collect(c)
 	m.waits.Collect(c)
+	m.results.Collect(c)
 }
 
 // waited counts a wait for a lock.

@@ -145,13 +145,24 @@ func (env *Env) parseFloat(s []byte) (float64, error) {
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
 }
 
-// Holds reports whether e is true for a row: neither NULL nor zero. Errors: those of Eval.
-func (e *Expr) Holds(row table.Row) (bool, error) {
-	d, err := e.Eval(row)
-	if err != nil {
-		return false, err
+// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors: those of Eval.
+//
+// A false condition spares the row the later ones, with their errors and warnings. As in TiDB, an integer that is NULL doesn't.
+func AllHold(conditions []Expr, row table.Row) (bool, error) {
+	all := true
+	for i := range conditions {
+		e := &conditions[i]
+		d, err := e.Eval(row)
+		if err != nil {
+			return false, err
+		}
+		if d.Kind == table.Null && e.typ.Integer() {
+			all = false
+		} else if holds, err := e.env.truth(d); !holds || err != nil {
+			return false, err
+		}
 	}
-	return e.env.truth(d)
+	return all, nil
 }
 
 func (env *Env) truth(d datum) (bool, error) {

@@ -168,6 +168,19 @@ func TestFlagsOfTheStatementChooseErrorWarningOrSilence(t *testing.T) {
 	assert.Equal(t, "error 1365", outcome(&Env{}, d, err))
 }
 
+func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
+	for warnings, first := range []value{signed(0), none} {
+		env := &Env{Flags: truncationIsWarning}
+		node, row := apply(&tipb.Expr{}, []value{first, str("1x")})
+		conditions, err := env.CompileAll(node.Children, len(row))
+		require.NoError(t, err)
+		holds, err := AllHold(conditions, row)
+		require.NoError(t, err)
+		assert.False(t, holds)
+		assert.Len(t, env.Warnings, warnings)
+	}
+}
+
 func TestLikeAgreesWithARegularExpression(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	tokens := [][2]string{{"a", "a"}, {"é", "é"}, {"%", ".*"}, {"_", "."}, {`\%`, "%"}, {`\\`, `\\`}, {`\a`, "a"}}

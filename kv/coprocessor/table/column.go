@@ -2,6 +2,8 @@
 
 package table
 
+import "slices"
+
 // The types of SQL that we have to tell apart.
 const (
 	TypeTiny, TypeShort, TypeLong, TypeLongLong, TypeInt24, TypeYear = 1, 2, 3, 8, 9, 13
@@ -25,6 +27,11 @@ type Type struct {
 	Code      int32 // such as TypeLong
 	Unsigned  bool
 	Collation Collation // of a string
+}
+
+// Integer reports whether SQL treats the type's values as integers.
+func (t Type) Integer() bool {
+	return slices.Contains([]int32{TypeTiny, TypeShort, TypeLong, TypeLongLong, TypeInt24, TypeYear, TypeBit}, t.Code)
 }
 
 // Kind returns the kind of the type's values.

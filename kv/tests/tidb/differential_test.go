@@ -1,0 +1,305 @@
+// The same TiDB on our stores and on its own storage, unistore, must give the same answers.
+
+package tidb
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+)
+
+var (
+	querySeed   = flag.Uint64("seed", 1, "of the generated tables and queries")
+	queryCount  = flag.Int("queries", 0, "how many queries to generate; by default 5,000, or 600 with -short")
+	onlyQuery   = flag.Int("query", -1, "run only the generated query with this number")
+	runningPair = flag.String("servers", "", "OURS,REFERENCE: compare two running TiDB servers instead of starting them")
+)
+
+// A pair is something on our stores, and the same on unistore.
+type pair[T any] [2]T
+
+// startPair returns the addresses of two servers. Both get our blacklist, so that their plans are alike.
+func startPair(t testing.TB) (addrs pair[string]) {
+	if ours, reference, given := strings.Cut(*runningPair, ","); given {
+		addrs = pair[string]{ours, reference}
+	} else {
+		addrs = pair[string]{shared(t).servers[0], startUnistore(t)}
+	}
+	// Unistore disagrees with TiDB about the order of BIT and JSON, and its top N ignores the partitions of a window. So for the
+	// reference, TiDB does that work.
+	execute(t, open(t, addrs[1], "test"), "INSERT INTO mysql.expr_pushdown_blacklist VALUES ('bit', 'tikv', 'unistore')",
+		"INSERT INTO mysql.expr_pushdown_blacklist VALUES ('min', 'tikv', 'unistore'), ('max', 'tikv', 'unistore')",
+		"INSERT INTO mysql.opt_rule_blacklist VALUES ('topn_push_down'), ('derive_topn_from_window')", "ADMIN RELOAD opt_rule_blacklist")
+	for _, addr := range addrs {
+		db := open(t, addr, "test")
+		execute(t, db, "SET GLOBAL tidb_enable_auto_analyze = OFF")
+		loadBlacklist(t, db)
+	}
+	return addrs
+}
+
+// loadBlacklist runs what "kv blacklist" prints with the flags. "make sql" has built the program.
+func loadBlacklist(t testing.TB, db connection, flags ...string) {
+	statements, err := exec.Command(filepath.Join(root, "bin", "kv"), append([]string{"blacklist"}, flags...)...).Output()
+	require.NoError(t, err)
+	execute(t, db, strings.Split(strings.TrimSpace(string(statements)), "\n")...)
+}
+
+func connect(t testing.TB, db *sql.DB) *sql.Conn {
+	conn, err := db.Conn(t.Context())
+	require.NoError(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// An answer is all that a client learns from a statement.
+type answer struct {
+	Rows     []string
+	Code     uint16   // of the error
+	Warnings []string // their distinct codes; how often each occurs depends on the order of evaluation
+	message  string
+}
+
+// ask runs a statement. Only an error that doesn't come from TiDB is returned.
+func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, waitLimit)
+	defer cancel()
+	a.Rows, err = rowsOf(ctx, conn, statement)
+	if failure := (*mysql.MySQLError)(nil); errors.As(err, &failure) {
+		return answer{Code: failure.Number, message: failure.Message}, nil
+	}
+	return a, err
+}
+
+// rowsOf returns each row as a line. Floats that are aggregates have ten digits, because their last ones depend on the order.
+func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []string, err error) {
+	rows, err := conn.QueryContext(ctx, statement)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	types, err := rows.ColumnTypes()
+	values, targets := make([]sql.NullString, len(types)), make([]any, len(types))
+	for i := range values {
+		targets[i] = &values[i]
+	}
+	for err == nil && rows.Next() {
+		err = rows.Scan(targets...)
+		fields := make([]string, len(values))
+		for i, v := range values {
+			if fields[i] = "NULL"; v.Valid {
+				fields[i] = strconv.Quote(v.String)
+			}
+			if f, err := strconv.ParseFloat(v.String, 64); err == nil && types[i].DatabaseTypeName() == "DOUBLE" && summed.MatchString(types[i].Name()) {
+				fields[i] = fmt.Sprintf("%.10g", f)
+			}
+		}
+		lines = append(lines, strings.Join(fields, " "))
+	}
+	return lines, errors.Join(err, rows.Err())
+}
+
+var summed = regexp.MustCompile(`(?i)^(sum|avg)\(`)
+
+// onBoth runs f for both servers at once.
+func onBoth(t testing.TB, f func(side int) error) {
+	var g errgroup.Group
+	for side := range 2 {
+		g.Go(func() error { return f(side) })
+	}
+	require.NoError(t, g.Wait())
+}
+
+func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
+	if _, err := conn.ExecContext(ctx, q.settings); err != nil {
+		return a, err
+	}
+	if q.writes {
+		if _, err := conn.ExecContext(ctx, "BEGIN OPTIMISTIC"); err != nil {
+			return a, err
+		}
+		defer conn.ExecContext(ctx, "ROLLBACK")
+	}
+	if a, err = ask(ctx, conn, q.text); err != nil || a.Code != 0 {
+		return a, err
+	}
+	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
+	for _, w := range warnings {
+		if code := strings.Fields(w)[1]; code != `"1105"` && code != `"1815"` { // these are about plans and hints
+			a.Warnings = append(a.Warnings, code)
+		}
+	}
+	slices.Sort(a.Warnings)
+	a.Warnings = slices.Compact(a.Warnings)
+	if q.writes && err == nil {
+		a.Rows, err = rowsOf(ctx, conn, "SELECT id FROM "+strings.Fields(q.text)[1]+" WHERE large = 'changed'")
+	}
+	if !q.ordered {
+		slices.Sort(a.Rows)
+	}
+	return a, err
+}
+
+// differences describes how two answers differ, in a few lines; it is empty if they don't.
+func differences(answers pair[answer]) string {
+	ours, reference := answers[0], answers[1]
+	if ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings) {
+		return fmt.Sprintf("ours: error %d %q, warnings %v\nunistore: error %d %q, warnings %v",
+			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
+	}
+	for i := range max(len(ours.Rows), len(reference.Rows)) {
+		if i >= min(len(ours.Rows), len(reference.Rows)) || ours.Rows[i] != reference.Rows[i] {
+			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nunistore, of %d: %.200s", i+1,
+				len(ours.Rows), ours.Rows[i:min(i+2, len(ours.Rows))], len(reference.Rows), reference.Rows[i:min(i+2, len(reference.Rows))])
+		}
+	}
+	return ""
+}
+
+// pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it.
+var pushedStep = regexp.MustCompile(`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
+
+// createTables creates the tables of the seed on both servers, unless an earlier run has. It returns the name of their database.
+func createTables(t *testing.T, addrs pair[string]) string {
+	database := fmt.Sprint("generated_", *querySeed)
+	conns := pair[*sql.Conn]{connect(t, open(t, addrs[0], "")), connect(t, open(t, addrs[1], ""))}
+	statements, random := []string{"CREATE DATABASE " + database, "USE " + database}, rand.New(rand.NewPCG(*querySeed, 0))
+	for _, table := range tables {
+		statements = append(statements, table.setup(random)...)
+	}
+	onBoth(t, func(side int) error {
+		if _, err := conns[side].ExecContext(t.Context(), "USE "+database); err == nil {
+			return nil
+		}
+		for _, s := range statements {
+			if _, err := conns[side].ExecContext(t.Context(), s); err != nil {
+				return fmt.Errorf("%.200s: %w", s, err)
+			}
+		}
+		return nil
+	})
+	return database
+}
+
+// tally counts what the queries have reached.
+type tally struct {
+	sync.Mutex
+	ran, different, withRows, warned, failed, pushed int
+	steps                                            map[string]int // that a store ran, by kind
+}
+
+// compare runs query n on both servers, and counts it.
+func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
+	q := generate(*querySeed, n, n%2 == 1)
+	var answers pair[answer]
+	var plan answer
+	for side, db := range dbs {
+		conn, err := db.Conn(t.Context())
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if answers[side], err = q.run(t.Context(), conn); err == nil && side == 0 {
+			plan, err = ask(t.Context(), conn, "EXPLAIN "+q.text)
+		}
+		if err != nil {
+			return fmt.Errorf("query %d: %w", n, err)
+		}
+	}
+	c.Lock()
+	defer c.Unlock()
+	if d := differences(answers); d != "" {
+		c.different++
+		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d", q.settings, q.text, d, *querySeed, n)
+	}
+	pushed := 0
+	for _, line := range plan.Rows {
+		if m := pushedStep.FindStringSubmatch(line); m != nil {
+			c.steps[m[1]]++
+			pushed = 1
+		}
+	}
+	c.pushed += pushed
+	c.withRows += min(1, len(answers[0].Rows))
+	c.warned += min(1, len(answers[0].Warnings))
+	c.failed += min(1, int(answers[0].Code))
+	if c.ran++; c.ran%500 == 0 {
+		t.Logf("%d queries so far", c.ran)
+	}
+	return nil
+}
+
+// Queries with an odd number use only binary collations. They run last, with the blacklist that pushes strings down.
+func TestGeneratedQueriesAnswerAsOnUnistore(t *testing.T) {
+	addrs := startPair(t)
+	database := createTables(t, addrs)
+	dbs := pair[*sql.DB]{open(t, addrs[0], database), open(t, addrs[1], database)}
+	defer loadBlacklist(t, dbs[0])
+
+	count := cmp.Or(*onlyQuery+1, *queryCount, size(600, 5000))
+	c := &tally{steps: map[string]int{}}
+	for first, flags := range [][]string{nil, {"--binary-collations"}} {
+		loadBlacklist(t, dbs[0], flags...)
+		loadBlacklist(t, dbs[1], flags...)
+		var g errgroup.Group
+		g.SetLimit(8)
+		for n := first; n < count; n += 2 {
+			if *onlyQuery < 0 || n == *onlyQuery {
+				g.Go(func() error { return c.compare(t, dbs, n) })
+			}
+		}
+		require.NoError(t, g.Wait())
+	}
+	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. The stores ran more than a scan for %d%%: %v",
+		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
+	if c.ran >= 500 { // the queries must reach what they are about
+		assert.Greater(t, c.withRows, c.ran/2, "queries with rows")
+		assert.Greater(t, c.pushed, c.ran/3, "queries that were pushed down")
+		assert.Len(t, c.steps, 6, "kinds of executor")
+	}
+}
+
+// The tables are so small that ANALYZE samples all rows. So the statistics must be the same, in both of their versions.
+func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
+	addrs := startPair(t)
+	database := createTables(t, addrs)
+	conns := pair[*sql.Conn]{connect(t, open(t, addrs[0], database)), connect(t, open(t, addrs[1], database))}
+	for _, table := range tables[:size(1, 5)] {
+		for version := 1; version <= 2; version++ {
+			var answers pair[answer]
+			onBoth(t, func(side int) (err error) {
+				for _, s := range []string{
+					fmt.Sprintf("SET sql_mode = '', tidb_analyze_version = %d", version), "ANALYZE TABLE " + table.name + []string{"", " ALL COLUMNS"}[version-1],
+					fmt.Sprintf(`SELECT h.is_index, h.hist_id, h.distinct_count, h.null_count, m.count FROM mysql.stats_histograms h
+						JOIN mysql.stats_meta m USING (table_id) JOIN information_schema.tables ON tidb_table_id = table_id
+						WHERE table_schema = '%s' AND table_name = '%s' ORDER BY 1, 2`, database, table.name),
+				} {
+					if answers[side], err = ask(t.Context(), conns[side], s); err != nil || answers[side].Code != 0 {
+						return err
+					}
+				}
+				_, err = conns[side].ExecContext(t.Context(), "DROP STATS "+table.name)
+				return err
+			})
+			assert.Empty(t, differences(answers), "%s, version %d", table.name, version)
+			assert.Greater(t, len(answers[0].Rows), len(columns), "%s, version %d: %s", table.name, version, answers[0].message)
+		}
+	}
+}

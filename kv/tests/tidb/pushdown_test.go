@@ -1,0 +1,153 @@
+// What pushdown saves, on the queries Q1 and Q6 of TPC-H.
+
+package tidb
+
+import (
+	"database/sql"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// itemQueries have the most rows that a region may return for each.
+var itemQueries = []struct {
+	name, text string
+	groups     int
+}{
+	{"COUNT(*)", "SELECT COUNT(*) FROM lineitem USE INDEX ()", 1},
+	{"Q6", `SELECT SUM(l_extendedprice * l_discount) FROM lineitem WHERE l_shipdate >= '1994-01-01'
+		AND l_shipdate < DATE '1994-01-01' + INTERVAL 1 YEAR AND l_discount BETWEEN 0.06 - 0.01 AND 0.06 + 0.01 AND l_quantity < 24`, 1},
+	{"Q1", `SELECT l_returnflag, l_linestatus, SUM(l_quantity), SUM(l_extendedprice), SUM(l_extendedprice * (1 - l_discount)),
+		SUM(l_extendedprice * (1 - l_discount) * (1 + l_tax)), AVG(l_quantity), AVG(l_extendedprice), AVG(l_discount), COUNT(*)
+		FROM lineitem WHERE l_shipdate <= DATE '1998-12-01' - INTERVAL 90 DAY GROUP BY 1, 2 ORDER BY 1, 2`, 6},
+}
+
+// loadItems imports the table, in several regions, and returns its database.
+func loadItems(t testing.TB, addr string, rows int) *sql.DB {
+	conn := connect(t, open(t, addr, ""))
+	execute(t, conn, "DROP DATABASE IF EXISTS tpch", "CREATE DATABASE tpch", "USE tpch", itemsTable, "ALTER TABLE lineitem DROP INDEX l_partkey",
+		fmt.Sprintf("SPLIT TABLE lineitem BETWEEN (0) AND (%d) REGIONS 4", rows))
+	db := open(t, addr, "tpch")
+	for first := 0; first < rows; first += 20_000 {
+		file := writeItems(t, "tpch", first, min(20_000, rows-first))
+		mysql.RegisterLocalFile(file)
+		execute(t, db, fmt.Sprintf("LOAD DATA LOCAL INFILE '%s' INTO TABLE lineitem FIELDS TERMINATED BY ','", file))
+	}
+	return db
+}
+
+// withoutPushdown calls f while TiDB evaluates all of itemQueries itself.
+func withoutPushdown(t testing.TB, db *sql.DB, f func()) {
+	const reload = "ADMIN RELOAD expr_pushdown_blacklist"
+	execute(t, db, `INSERT INTO mysql.expr_pushdown_blacklist VALUES
+		('lt', 'tikv', ''), ('le', 'tikv', ''), ('ge', 'tikv', ''), ('sum', 'tikv', ''), ('count', 'tikv', '')`, reload)
+	defer execute(t, db, "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = ''", reload)
+	f()
+}
+
+// metric returns the sum of a metric without labels over all stores.
+func (c *cluster) metric(t testing.TB, name string) (sum float64) {
+	var answer struct {
+		Stores []struct {
+			Store struct {
+				Status string `json:"status_address"`
+			}
+		}
+	}
+	c.ask(t, "/stores", &answer)
+	for _, s := range answer.Stores {
+		res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get("http://" + s.Store.Status + "/metrics")
+		require.NoError(t, err)
+		page, err := io.ReadAll(res.Body)
+		res.Body.Close()
+		require.NoError(t, err)
+		line := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(page)
+		require.NotNil(t, line, "no metric %s", name)
+		value, err := strconv.ParseFloat(string(line[1]), 64)
+		require.NoError(t, err)
+		sum += value
+	}
+	return sum
+}
+
+// firstInStore finds the rows that the stores returned in EXPLAIN ANALYZE, and the executor that they came from.
+var firstInStore = regexp.MustCompile(`(?m)^"[^"]*?([A-Za-z]+)_\d+" "[^"]*" "(\d+)" "cop\[tikv\]"`)
+
+func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
+	c, rows := shared(t), size(10_000, *importedRows)
+	db := loadItems(t, c.servers[0], rows)
+	defer execute(t, db, "DROP DATABASE tpch")
+	conn := connect(t, db)
+	// measure returns the result, and the bytes that the stores sent for it. TiDB's background queries add a few.
+	measure := func(query string) (result []string, bytes float64) {
+		before := c.metric(t, "tikv_coprocessor_response_bytes")
+		result, err := rowsOf(t.Context(), conn, query)
+		require.NoError(t, err)
+		return result, c.metric(t, "tikv_coprocessor_response_bytes") - before
+	}
+	for _, q := range itemQueries {
+		plan, err := rowsOf(t.Context(), conn, "EXPLAIN ANALYZE "+q.text)
+		require.NoError(t, err)
+		regions, err := rowsOf(t.Context(), conn, "SHOW TABLE lineitem REGIONS")
+		require.NoError(t, err)
+		top := firstInStore.FindStringSubmatch(strings.Join(plan, "\n"))
+		require.NotNil(t, top, plan)
+		returned, _ := strconv.Atoi(top[2])
+		assert.Contains(t, top[1], "Agg", "the last executor of %s in the stores", q.name)
+		assert.LessOrEqual(t, returned, q.groups*len(regions), "the rows that %d regions return for %s", len(regions), q.name)
+
+		got, with := measure(q.text)
+		withoutPushdown(t, db, func() {
+			want, without := measure(q.text)
+			assert.Equal(t, want, got, q.name)
+			assert.Greater(t, without, float64(rows), "the bytes of %s without pushdown", q.name)
+			t.Logf("%s of %d rows in %d regions: the stores return %d rows in %.0f bytes; without pushdown %.0f bytes",
+				q.name, rows, len(regions), returned, with, without)
+		})
+	}
+
+	// The goal of Go's collector is twice the memory that was in use at its last run.
+	const goal, allowed = "go_memstats_next_gc_bytes", 3 * 2 * 8 << 20 // for three stores
+	before, most, done := c.metric(t, goal), 0.0, make(chan error, 1)
+	go func() {
+		_, err := rowsOf(t.Context(), conn, itemQueries[2].text)
+		done <- err
+	}()
+	for ; len(done) == 0; time.Sleep(100 * time.Millisecond) {
+		most = max(most, c.metric(t, goal))
+	}
+	require.NoError(t, <-done)
+	t.Logf("during Q1 the live memory of all stores grew by at most %.1f MiB", max(0, most-before)/2/(1<<20))
+	assert.Less(t, most, before+allowed)
+}
+
+func BenchmarkPushdown(b *testing.B) {
+	addrs := startPair(b)
+	for side, store := range []string{"tinykv", "unistore"} {
+		db := loadItems(b, addrs[side], *importedRows)
+		run := func(variant string) {
+			for _, q := range itemQueries[1:] {
+				b.Run(q.name+"/"+store+"/"+variant, func(b *testing.B) {
+					for b.Loop() {
+						execute(b, db, q.text)
+					}
+				})
+			}
+		}
+		execute(b, db, itemQueries[0].text) // fills the caches
+		run("pushdown")
+		withoutPushdown(b, db, func() { run("without") })
+		execute(b, db, "DROP DATABASE tpch")
+	}
+}
+
+func TestGuideFollowsAQuery(t *testing.T) { followPage(t, shared(t), "life-of-a-query.md") }

@@ -1,0 +1,324 @@
+// Generated tables and queries for the differential test. Each query follows from the seed and its number alone.
+
+package tidb
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// A family is the types that SQL compares with each other without surprises.
+type family int
+
+const (
+	number family = iota
+	text
+	date
+	other
+)
+
+type column struct {
+	name, sqlType string
+	family        family
+	values        []string // in rows, and as constants
+}
+
+var (
+	words = []string{"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`, "'0'", "'12'",
+		"'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'"}
+	patterns = []string{"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'", "'a|%' ESCAPE '|'", "''"}
+	// The clocks of Berlin and New York change around some of these.
+	moments = []string{"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'", "'2024-10-27 01:15:00'",
+		"'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'", "'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'"}
+
+	// Floats that are summed are multiples of a power of two, so that their sums don't depend on the order.
+	columns = []column{
+		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
+		{"u16", "SMALLINT UNSIGNED", number, strings.Fields("0 1 2 200 255 256 65535")},
+		{"i24", "MEDIUMINT", number, strings.Fields("-8388608 -129 0 7 32768 8388607")},
+		{"i32", "INT", number, strings.Fields("-2147483648 -40000 -3 0 1 2 3 4 5 100 2147483647")},
+		{"i64", "BIGINT", number, strings.Fields("-9223372036854775808 -4294967296 -1 0 1 3 4294967296 9223372036854775807")},
+		{"u64", "BIGINT UNSIGNED", number, strings.Fields("0 1 3 4294967295 9223372036854775807 9223372036854775808 18446744073709551615")},
+		{"f32", "FLOAT", number, strings.Fields("-2.5e0 0e0 0.125e0 1e0 3e0 16777216e0")},
+		{"f64", "DOUBLE", number, strings.Fields("-1024.5e0 -1e0 0e0 0.25e0 1e0 2e0 1e6")},
+		{"wild", "DOUBLE", number, strings.Fields("-1.7e308 -0.1e0 0e0 1e-300 0.1e0 1e19 1.7e308")},
+		{"money", "DECIMAL(15,2)", number, strings.Fields("-9999999999999.99 -1.50 -0.01 0.00 0.05 1.00 3.00 12.34 1000000000.00")},
+		{"whole", "DECIMAL(30,0) UNSIGNED", number, strings.Fields("0 1 999999999 1000000000 999999999999999999999999999999")},
+		{"fine", "DECIMAL(65,30)", number, strings.Fields("-1.000000000000000000000000000001 0.0 0.000000000123456789012345678901 2.5 12345678901234567890123456789012345.5")},
+		{"yr", "YEAR", other, strings.Fields("0 1901 2024 2155")},
+		{"bits", "BIT(10)", other, strings.Fields("0 1 97 256 1023")},
+		{"ch", "CHAR(10)", text, words},
+		{"vc", "VARCHAR(12)", text, words},
+		{"v9", "VARCHAR(12) COLLATE utf8mb4_0900_bin", text, words},
+		{"l1", "VARCHAR(12) CHARSET latin1", text, words[:8]},
+		{"bin", "BINARY(9)", text, words},
+		{"vb", "VARBINARY(12)", text, append([]string{"x'00'", "x'ff00'"}, words...)},
+		{"tx", "TEXT", text, words},
+		{"bl", "BLOB", text, words},
+		{"general_ci", "VARCHAR(12) COLLATE utf8mb4_general_ci", text, words},
+		{"unicode_ci", "CHAR(12) COLLATE utf8mb4_unicode_ci", text, words},
+		{"ai_ci", "VARCHAR(12) COLLATE utf8mb4_0900_ai_ci", text, words},
+		{"gbk_ci", "VARCHAR(12) CHARSET gbk", text, slices.Concat(words[:8], words[19:])},
+		{"d", "DATE", date, []string{"'2024-03-31'", "'2024-02-29'", "'1000-01-01'", "'9999-12-31'", "'2024-00-00'", "'0000-00-00'"}},
+		{"dt", "DATETIME(3)", date, moments},
+		{"ts", "TIMESTAMP(3) NULL", date, moments},
+		{"tm", "TIME(1)", other, []string{"'-838:59:59'", "'-00:00:00.5'", "'00:00:00'", "'12:30:00'", "'100:00:01.5'"}},
+		{"en", "ENUM('z', 'a', 'B', '')", other, []string{"'z'", "'a'", "'B'", "''", "1", "2"}},
+		{"st", "SET('z', 'a', 'B')", other, []string{"''", "'z'", "'a,B'", "'z,a,B'", "2"}},
+		{"js", "JSON", other, []string{"'0'", "'1.5'", "'-3'", "'true'", "'false'", "'null'", `'"2"'`, "'[]'", `'[1, "a"]'`, `'{"a": {"b": 2}}'`}},
+		{"vec", "VECTOR", other, []string{"'[]'", "'[1,2]'", "'[0,0.5,3]'"}},
+	}
+	// These columns are added after the rows were written.
+	laterColumns = []column{
+		{"later", "DECIMAL(6,3) DEFAULT 1.25", number, strings.Fields("1.25 2")},
+		{"later_ts", "TIMESTAMP NULL DEFAULT '2024-03-31 01:30:00'", date, moments},
+		{"later_en", "ENUM('x', 'y') DEFAULT 'y'", other, []string{"'x'", "'y'"}},
+	}
+	indexes = []string{"i32, money", "u64, f32, tm", "vc, ts", "ch, vb, d", "general_ci, v9", "tx(2), bits", "en, yr, unicode_ci", "fine, st, f64", "twice"}
+)
+
+// A sqlTable has all columns and indexes. id and k are never NULL, and id is unique.
+type sqlTable struct{ name, id, k, keys, options string }
+
+const tableRows = 160
+
+var tables = []sqlTable{
+	{"int_key", "BIGINT", "VARCHAR(12)", "PRIMARY KEY (id) CLUSTERED, UNIQUE (k, i8, id)", ""},
+	{"unsigned_key", "BIGINT UNSIGNED", "VARCHAR(12)", "PRIMARY KEY (id) CLUSTERED", ""},
+	{"no_key", "INT", "VARCHAR(12)", "UNIQUE (vc, id)", "SHARD_ROW_ID_BITS = 2"},
+	{"format_1", "INT", "CHAR(12)", "PRIMARY KEY (k, id) NONCLUSTERED", ""},
+	{"string_key", "INT", "VARCHAR(12)", "PRIMARY KEY (k, id) CLUSTERED, UNIQUE (vc, id), KEY (k(1), i8)", ""},
+	{"prefix_key", "DECIMAL(8,1)", "VARBINARY(12)", "PRIMARY KEY (k(2), id) CLUSTERED, UNIQUE (id)", ""},
+	{"key_ci", "DOUBLE", "VARCHAR(12) COLLATE utf8mb4_general_ci", "PRIMARY KEY (k, id) CLUSTERED, UNIQUE (ai_ci, id)", ""},
+	{"by_range", "INT", "VARCHAR(12)", "PRIMARY KEY (id) CLUSTERED",
+		"PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (0), PARTITION p1 VALUES LESS THAN (30), PARTITION p2 VALUES LESS THAN MAXVALUE)"},
+	{"by_hash", "INT", "VARCHAR(12)", "UNIQUE (id, vc) GLOBAL, KEY (i24) GLOBAL", "PARTITION BY HASH (i8) PARTITIONS 3"},
+	{"by_key", "INT", "CHAR(12)", "PRIMARY KEY (id, k) CLUSTERED, UNIQUE (dt, id) GLOBAL", "PARTITION BY KEY (k) PARTITIONS 2"},
+}
+
+// caseless reports whether a table or a column has a collation that the stores don't know.
+func caseless(name string) bool { return strings.HasSuffix(name, "_ci") }
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// setup returns the statements that create and fill a table, and split it into regions.
+func (table sqlTable) setup(r *rand.Rand) []string {
+	definition := fmt.Sprintf("id %s NOT NULL, k %s NOT NULL, large LONGBLOB", table.id, table.k)
+	for _, c := range columns {
+		definition += fmt.Sprintf(", %s %s", c.name, c.sqlType)
+	}
+	definition += ", twice BIGINT AS (i32 * 2) VIRTUAL, " + table.keys
+	for i, index := range indexes {
+		definition += fmt.Sprintf(", KEY x%d (%s)", i, index)
+	}
+	var rows, later []string
+	for i := range tableRows {
+		id := fmt.Sprint(i - tableRows/2)
+		if table.name == "unsigned_key" {
+			id = fmt.Sprint(uint64(i - tableRows/2))
+		}
+		row := []string{id, pick(r, words...), "NULL"}
+		if i == 7 {
+			row[2] = "REPEAT('x', 70000)" // needs the large form of a row
+		}
+		for _, c := range columns {
+			row = append(row, pick(r, pick(r, c.values...), pick(r, c.values...), pick(r, c.values...), pick(r, pick(r, c.values...), "NULL")))
+		}
+		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)")
+	}
+	for _, c := range laterColumns {
+		later = append(later, "ADD COLUMN "+c.name+" "+c.sqlType)
+	}
+	format := 2
+	if table.name == "format_1" {
+		format = 1
+	}
+	statements := []string{
+		fmt.Sprintf("SET sql_mode = '', time_zone = '+00:00', tidb_row_format_version = %d", format),
+		fmt.Sprintf("CREATE TABLE %s (%s) %s", table.name, definition, table.options),
+		fmt.Sprintf("INSERT INTO %s VALUES %s", table.name, strings.Join(rows, ", ")),
+		fmt.Sprintf("ALTER TABLE %s %s", table.name, strings.Join(later, ", ")),
+		fmt.Sprintf("UPDATE %s SET later = 2, later_en = NULL WHERE i8 = 1", table.name),
+		fmt.Sprintf("DELETE FROM %s WHERE i32 = 5", table.name),
+	}
+	if at, splits := map[string]string{"int_key": "(-20), (33)", "unsigned_key": "(40)", "string_key": "('a', 0), ('b', 0)"}[table.name]; splits {
+		statements = append(statements, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at), fmt.Sprintf("SPLIT TABLE %s INDEX x0 BY (2, 0)", table.name))
+	}
+	return statements
+}
+
+// A query is a statement with the settings of its session.
+type query struct {
+	settings, text string
+	ordered        bool // the order of its rows is defined
+	writes         bool
+}
+
+type generator struct {
+	*rand.Rand
+	columns []column
+	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it has seen all rows.
+	tame bool
+}
+
+// generate returns query number n. With binaryCollations it uses no others.
+func generate(seed uint64, n int, binaryCollations bool) query {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n)+1))}
+	g.columns = slices.DeleteFunc(slices.Concat(columns, laterColumns), func(c column) bool { return binaryCollations && caseless(c.name) })
+	g.columns = append(g.columns, column{"id", "", number, strings.Fields("-80 -20 -1 0 5 30 33 79")}, column{"k", "", text, words},
+		column{"twice", "", number, strings.Fields("0 2 200")})
+	table := pick(g.Rand, tables...)
+	for binaryCollations && caseless(table.name) {
+		table = pick(g.Rand, tables...)
+	}
+	from := table.name + pick(g.Rand, "", " USE INDEX ()", " USE INDEX ()")
+	if i := g.IntN(2 * len(indexes)); i < len(indexes) {
+		from = fmt.Sprintf("%s USE INDEX (x%d)", table.name, i)
+		if g.IntN(3) > 0 { // the index may have all that the query needs
+			g.columns = slices.DeleteFunc(g.columns, func(c column) bool {
+				return c.name != "id" && c.name != "k" && !slices.Contains(strings.Split(indexes[i], ", "), c.name)
+			})
+		}
+	}
+	q := g.statement(from, table.name)
+	q.settings = fmt.Sprintf("SET time_zone = '%s', sql_mode = '%s', tidb_enable_paging = %d, tidb_min_paging_size = %d, "+
+		"tidb_partition_prune_mode = '%s', tidb_opt_projection_push_down = %d, tidb_opt_derive_topn = 1",
+		pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York"),
+		pick(g.Rand, "", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION"),
+		min(1, g.IntN(5)), pick(g.Rand, 1, 7, 128), pick(g.Rand, "dynamic", "dynamic", "static"), min(1, g.IntN(5)))
+	return q
+}
+
+func (g *generator) statement(from, table string) query {
+	switch kind := g.IntN(20); {
+	case kind < 6:
+		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
+	case kind < 9:
+		return query{text: fmt.Sprintf("SELECT %s FROM %s%s", g.list(func() string { return pick(g.Rand, g.arithmetic, g.condition)(2) }), from, g.where())}
+	case kind < 14:
+		hint, selected, groupBy := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), "), g.list(g.aggregate), ""
+		if g.IntN(3) > 0 {
+			a, b := g.column(), g.column()
+			selected, groupBy = selected+", "+canonical(a, a.name)+", "+canonical(b, b.name), " GROUP BY "+a.name+", "+b.name
+		}
+		return query{text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy)}
+	case kind < 17:
+		g.tame = true
+		direction := pick(g.Rand, "", " DESC")
+		order := pick(g.Rand, "", g.sortable()+direction+", ", g.sortable()+pick(g.Rand, "", " DESC")+", "+g.sortable()+", ")
+		return query{ordered: true, text: fmt.Sprintf("SELECT /*+ LIMIT_TO_COP() */ id, %s FROM %s%s ORDER BY %sid%s LIMIT %d, %d",
+			g.list(g.anyColumn), from, g.where(), order, direction, pick(g.Rand, 0, 0, 3), pick(g.Rand, 1, 5, 40, 500))}
+	case kind < 18:
+		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.condition(1))}
+	}
+	g.tame = true
+	return query{text: pick(g.Rand,
+		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
+			from, g.condition(1), table),
+		fmt.Sprintf("SELECT /*+ USE_INDEX_MERGE(%s, x0, x2) */ id, %s FROM %[1]s WHERE i32 < 2 OR vc = %[3]s", table, g.anyColumn(), pick(g.Rand, words...)),
+		// Without an index: when TiDB looks rows up, it applies the limit of each partition to all of them together.
+		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE INDEX ()%s) numbered WHERE n <= 2",
+			table, g.where()),
+		fmt.Sprintf("SELECT COUNT(*) FROM (SELECT 1 FROM %s%s LIMIT %d) limited", from, g.where(), g.IntN(200)),
+	)}
+}
+
+func (g *generator) list(item func() string) string {
+	items := make([]string, 1+g.IntN(3))
+	for i := range items {
+		items[i] = item()
+	}
+	return strings.Join(items, ", ")
+}
+
+func (g *generator) where() string { return pick(g.Rand, "", " WHERE "+g.condition(1)) }
+
+// column returns a column of one of the families, or any column without them.
+func (g *generator) column(families ...family) column {
+	for {
+		if c := pick(g.Rand, g.columns...); families == nil || slices.Contains(families, c.family) {
+			return c
+		}
+	}
+}
+
+func (g *generator) anyColumn() string { return g.column().name }
+
+// sortable returns a column for ORDER BY. TiDB reads an index on a TIMESTAMP in the order of UTC, but sorts by the session's clock.
+func (g *generator) sortable() string {
+	for {
+		if c := g.column(); c.name != "ts" {
+			return c.name
+		}
+	}
+}
+
+// canonical returns the same for all values of a column that are equal in its collation. SQL doesn't say which one a group shows.
+func canonical(c column, value string) string {
+	if c.family == text {
+		return "WEIGHT_STRING(" + value + ")"
+	}
+	return value
+}
+
+func (g *generator) aggregate() string {
+	c := g.column()
+	switch f := pick(g.Rand, "COUNT", "SUM", "AVG", "MIN", "MAX", "BIT_XOR"); {
+	case f == "MIN" || f == "MAX":
+		return canonical(c, f+"("+c.name+")")
+	case f == "COUNT" || c.name == "wild" || c.name == "vec":
+		return pick(g.Rand, "COUNT(*)", "COUNT("+c.name+")", "COUNT(DISTINCT "+c.name+")")
+	case f == "BIT_XOR":
+		return "BIT_XOR(id > 3)"
+	case slices.Contains([]string{"i8", "i32", "money", "later"}, c.name):
+		return f + "(" + c.name + pick(g.Rand, "", " * (1 - "+c.name+")", " + 0.5", " % 3") + ")"
+	default:
+		return f + "(" + c.name + ")"
+	}
+}
+
+func (g *generator) arithmetic(depth int) string {
+	c := g.column(number)
+	switch n := g.IntN(12); {
+	case g.tame || depth == 0 && n < 8:
+		return c.name
+	case depth == 0:
+		return pick(g.Rand, c.values...)
+	case n == 0:
+		return "-(" + g.arithmetic(depth-1) + ")"
+	case n == 1:
+		return fmt.Sprintf("CAST(%s AS %s)", g.column(number, text).name, pick(g.Rand, "DOUBLE", "DECIMAL(6,2)", "DECIMAL(30,5)", "SIGNED"))
+	case n == 2:
+		return fmt.Sprintf(pick(g.Rand, "ABS(%s)", "IFNULL(%s, 1)", "SIGN(%s)"), c.name)
+	}
+	return "(" + g.arithmetic(g.IntN(depth)) + pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ") + g.arithmetic(g.IntN(depth)) + ")"
+}
+
+func (g *generator) condition(depth int) string {
+	c := g.column()
+	constant := func() string { return pick(g.Rand, c.values...) }
+	operator, not := pick(g.Rand, " = ", " <> ", " < ", " <= ", " > ", " >= ", " <=> "), pick(g.Rand, "", "", " NOT")
+	switch n := g.IntN(16); {
+	case n < 4 && depth > 0:
+		return "(" + g.condition(depth-1) + pick(g.Rand, " AND ", " AND ", " OR ", " OR ", " XOR ") + g.condition(depth-1) + ")"
+	case n == 4 && depth > 0:
+		return fmt.Sprintf(pick(g.Rand, "(NOT %s)", "(%s IS TRUE)", "(%s IS NOT FALSE)", "(%s IS NULL)"), g.condition(depth-1))
+	case n == 5:
+		return "(" + c.name + " IS" + not + " NULL)"
+	case n == 6:
+		return "(" + c.name + not + " IN (" + g.list(constant) + pick(g.Rand, "", "", ", NULL") + "))"
+	case n == 7:
+		return "(" + c.name + not + " BETWEEN " + constant() + " AND " + constant() + ")"
+	case n == 8 || n == 9 && c.family == text:
+		return "(" + g.column(text).name + not + " LIKE " + pick(g.Rand, patterns...) + ")"
+	case n == 10 && c.family != other:
+		return "(" + c.name + operator + g.column(c.family).name + ")"
+	case n == 11 || n == 12:
+		return "(" + g.arithmetic(depth) + operator + g.arithmetic(0) + ")"
+	case n == 13 && !g.tame:
+		return pick(g.Rand, c.name, c.name, "("+c.name+operator+g.column(number).name+")")
+	}
+	return "(" + c.name + operator + constant() + ")"
+}

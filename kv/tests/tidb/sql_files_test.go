@@ -1,0 +1,115 @@
+// TiDB's own SQL tests, from its module, on our stores and on unistore. The results that TiDB has recorded show plans without our
+// blacklist, so we compare the two servers with each other.
+
+package tidb
+
+import (
+	"database/sql"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var sqlFiles = flag.String("sql-files", "", "TiDB's test files to run, such as 'select executor/*'; by default those about queries")
+
+const (
+	shortSQLFiles = "select collation_agg_func globalindex/aggregate"
+	fullSQLFiles  = shortSQLFiles + " clustered_index collation_check_use_collation common_collation expression/enum_set globalindex/mem_index_reader " +
+		"executor/aggregate executor/distsql executor/rowid executor/window session/clustered_index types/time util/ranger"
+)
+
+// incomparable matches statements whose rows are about plans, the server or the moment. Only their errors are compared.
+var incomparable = regexp.MustCompile(`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
+	`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|current_time|tablesample|@@(last_|tidb_(last|current))`)
+
+func TestTiDBsOwnSQLTestsAnswerAsOnUnistore(t *testing.T) {
+	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "github.com/pingcap/tidb/cmd/tidb-server").Output()
+	require.NoError(t, err, "TiDB's module can't be downloaded")
+	dir := filepath.Join(strings.TrimSpace(string(module)), "tests", "integrationtest", "t")
+	patterns := *sqlFiles
+	if patterns == "" {
+		patterns = []string{shortSQLFiles, fullSQLFiles}[size(0, 1)]
+	}
+	addrs := startPair(t)
+	for _, pattern := range strings.Fields(patterns) {
+		files, _ := filepath.Glob(filepath.Join(dir, pattern+".test"))
+		require.NotEmpty(t, files, "no file %s.test in %s", pattern, dir)
+		for _, file := range files {
+			name := strings.TrimSuffix(file[len(dir)+1:], ".test")
+			t.Run(name, func(t *testing.T) { runSQLFile(t, addrs, name, file) })
+		}
+	}
+}
+
+// sessionCommand is a line of mysqltest that opens, selects or closes a connection.
+var sessionCommand = regexp.MustCompile(`^(?:--\s*)?(connect|connection|disconnect)[ (]+([^;)]*)`)
+
+// runSQLFile runs a file in the format of mysqltest, in a database with the name that the file expects.
+func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
+	script, err := os.ReadFile(file)
+	require.NoError(t, err)
+	database := strings.ReplaceAll(name, "/", "__")
+	sessions := map[string]pair[*sql.Conn]{}
+	login := func(session, user, password, database string) (conns pair[*sql.Conn]) {
+		for side, addr := range addrs {
+			db, err := sql.Open("mysql", fmt.Sprintf("%s:%s@tcp(%s)/%s?multiStatements=true&tidb_multi_statement_mode=1", user, password, addr, database))
+			require.NoError(t, err)
+			t.Cleanup(func() { db.Close() })
+			db.SetMaxIdleConns(0) // so that closing a connection ends its session
+			conns[side] = connect(t, db)
+		}
+		sessions[session] = conns
+		return conns
+	}
+	for _, addr := range addrs {
+		execute(t, open(t, addr, ""), "DROP DATABASE IF EXISTS `"+database+"`", "CREATE DATABASE `"+database+"`")
+	}
+	conns := login("default", "root", "", database)
+
+	var statement string
+	var ran, compared, failed int
+	for i, line := range strings.Split(string(script), "\n") {
+		line = strings.TrimSpace(line)
+		if m := sessionCommand.FindStringSubmatch(line); m != nil && statement == "" {
+			switch args := append(strings.Split(strings.ReplaceAll(m[2], " ", ""), ","), "", "", "", ""); m[1] {
+			case "connect":
+				conns = login(args[0], args[2], args[3], args[4])
+			case "connection":
+				conns = sessions[args[0]]
+			default:
+				sessions[args[0]][0].Close()
+				sessions[args[0]][1].Close()
+				conns = sessions["default"]
+			}
+			continue
+		}
+		if line == "" || strings.HasPrefix(line, "--") || strings.HasPrefix(line, "#") {
+			continue
+		}
+		if statement += line + "\n"; !strings.HasSuffix(line, ";") {
+			continue
+		}
+		var answers pair[answer]
+		comparable := !incomparable.MatchString(statement)
+		onBoth(t, func(side int) (err error) {
+			answers[side], err = ask(t.Context(), conns[side], statement)
+			if slices.Sort(answers[side].Rows); !comparable { // few of these queries define the order of all rows
+				answers[side].Rows = nil
+			}
+			return err
+		})
+		if d := differences(answers); d != "" {
+			t.Errorf("line %d: %.500s%s\nreplay: go test -C kv/tests/tidb -run OwnSQLTests -sql-files %s", i+1, statement, d, name)
+		}
+		ran, compared, failed, statement = ran+1, compared+min(1, len(answers[0].Rows)), failed+min(1, int(answers[0].Code)), ""
+	}
+	t.Logf("%d statements; %d with rows to compare, %d with errors", ran, compared, failed)
+}
