@@ -205,9 +205,15 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 		case <-silent:
 		case a := <-answers:
 			if a.err == nil {
-				return a.res, c.updateMembers(a.addr, a.res)
+				a.err = c.updateMembers(a.addr, a.res)
 			}
-			failed, last = failed+1, a.err
+			if a.err == nil {
+				return a.res, nil
+			}
+			// Another cluster may have taken the address of a former member. That is final only if nothing else has responded.
+			if failed++; !errors.Is(last, ErrOtherCluster) {
+				last = a.err
+			}
 		}
 	}
 	return nil, last

@@ -112,6 +112,21 @@ func bootstrap(t *testing.T, c *client.Client) {
 	require.True(t, created)
 }
 
+func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
+	n := newNetwork()
+	n.scheduler(t, addr, newMember())
+	n.scheduler(t, "former:2379", server.NewMemory("http://former:2379"))
+	ours, err := n.client(t, addr).Members(t.Context())
+	require.NoError(t, err)
+	c, err := client.New(client.Options{
+		Addrs: []string{"former:2379", addr}, ClusterID: ours.ClusterID, DialOptions: []grpc.DialOption{grpc.WithContextDialer(n.dial)},
+	})
+	require.NoError(t, err)
+	defer c.Close()
+	_, err = c.AllocID(t.Context())
+	assert.NoError(t, err)
+}
+
 func TestStoreLifecycle(t *testing.T) {
 	n, ctx := newNetwork(), t.Context()
 	n.scheduler(t, addr, newMember())
