@@ -276,30 +276,29 @@ func TestGeneratedQueriesAnswerAsOnUnistore(t *testing.T) {
 	}
 }
 
-// The tables are so small that ANALYZE samples all rows. So the statistics must be the same, in both of their versions.
+// The tables are so small that ANALYZE sees all rows. So the statistics must be the same, in both of their versions.
 func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
-	addrs := startPair(t)
-	database := createTables(t, addrs)
-	conns := pair[*sql.Conn]{connect(t, open(t, addrs[0], database)), connect(t, open(t, addrs[1], database))}
-	for _, table := range tables[:size(1, 5)] {
-		for version := 1; version <= 2; version++ {
-			var answers pair[answer]
-			onBoth(t, func(side int) (err error) {
-				for _, s := range []string{
-					fmt.Sprintf("SET sql_mode = '', tidb_analyze_version = %d", version), "ANALYZE TABLE " + table.name + []string{"", " ALL COLUMNS"}[version-1],
-					fmt.Sprintf(`SELECT h.is_index, h.hist_id, h.distinct_count, h.null_count, m.count FROM mysql.stats_histograms h
-						JOIN mysql.stats_meta m USING (table_id) JOIN information_schema.tables ON tidb_table_id = table_id
-						WHERE table_schema = '%s' AND table_name = '%s' ORDER BY 1, 2`, database, table.name),
-				} {
-					if answers[side], err = ask(t.Context(), conns[side], s); err != nil || answers[side].Code != 0 {
-						return err
-					}
-				}
-				_, err = conns[side].ExecContext(t.Context(), "DROP STATS "+table.name)
-				return err
+	var answers pair[[]string]
+	for side, addr := range startPair(t) {
+		conn := connect(t, open(t, addr, "test"))
+		for _, key := range []string{"id", "id, n"}[:size(1, 2)] {
+			execute(t, conn, "DROP TABLE IF EXISTS analyzed",
+				"CREATE TABLE analyzed (id INT, n INT, d DECIMAL(5,1), s VARBINARY(9), PRIMARY KEY ("+key+") CLUSTERED, KEY (s(2), d))",
+				"INSERT INTO analyzed VALUES (1, 7, 0.5, 'abc'), (2, 7, NULL, 'abd'), (3, 8, 0.5, 'x'), (4, 9, NULL, 'x'), (5, 9, 2, NULL)")
+			await(t, "TiDB has made the table's empty statistics, which could deadlock with ANALYZE", func() bool {
+				return queryOne[bool](t, conn, `SELECT COUNT(*) > 0 FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
+					WHERE table_schema = 'test' AND table_name = 'analyzed'`)
 			})
-			assert.Empty(t, differences(answers), "%s, version %d", table.name, version)
-			assert.Greater(t, len(answers[0].Rows), len(columns), "%s, version %d: %s", table.name, version, answers[0].message)
+			for version, options := range []string{"", " ALL COLUMNS"} {
+				execute(t, conn, fmt.Sprint("SET tidb_analyze_version = ", version+1), "ANALYZE TABLE analyzed"+options)
+				rows, err := rowsOf(t.Context(), conn, `SELECT stats_ver, is_index, hist_id, distinct_count, null_count, count
+					FROM mysql.stats_histograms JOIN mysql.stats_meta USING (table_id) JOIN information_schema.tables ON tidb_table_id = table_id
+					WHERE table_schema = 'test' AND table_name = 'analyzed' ORDER BY 2, 3`)
+				require.NoError(t, err)
+				require.GreaterOrEqual(t, len(rows), 5, "a row for each column and index")
+				answers[side] = append(answers[side], rows...)
+			}
 		}
 	}
+	assert.Equal(t, answers[1], answers[0])
 }
