@@ -89,10 +89,14 @@ type tikvConfig struct {
 		RegionSplitSize string `json:"region-split-size"`
 		RegionSplitKeys uint64 `json:"region-split-keys"`
 	} `json:"coprocessor"`
+	Import struct {
+		Threads int `json:"num-threads"` // BR restores eight files at a time for each, and hangs if there is none
+	} `json:"import"`
 }
 
 func (n *Node) storageConfig() (c tikvConfig) {
 	c.Storage.APIVersion, c.Storage.EnableTTL, c.Storage.Engine = 1, true, n.cfg.Engine
+	c.Import.Threads = 1
 	part := n.cfg.splitLimits().part
 	c.Coprocessor.RegionSplitSize, c.Coprocessor.RegionSplitKeys = fmt.Sprint(part.bytes, "B"), part.keys
 	return c

@@ -4,10 +4,11 @@
 package tidb
 
 import (
-	"fmt"
+	"crypto/rand"
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,16 +34,22 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	const storeLifeTime = 3 * time.Second
 	c := startCluster(t, "-- --gc-life-time "+storeLifeTime.String())
 	db := open(t, c.servers[0], "test")
-	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)", "CREATE TABLE dropped (id INT PRIMARY KEY, noise BLOB)")
+	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)", "CREATE TABLE dropped (noise MEDIUMBLOB)")
 	old, err := db.Begin()
 	require.NoError(t, err)
 	defer old.Rollback()
 	require.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"))
 	execute(t, db, "UPDATE kept SET n = 2")
 
-	const rows, rowBytes, replicas = 20000, 1024, 3
-	insertRows(t, db, "dropped", rows, func(i int) string { return fmt.Sprintf("%d, RANDOM_BYTES(%d)", i, rowBytes) })
-	await(t, "the table is in the engines' files", func() bool { return c.tableBytes() > rows*rowBytes*replicas/2 })
+	await(t, "the table is in the engines' files", func() bool { // until then it is in their memory, and in the raft log
+		noise := make([]byte, 4<<20)
+		_, _ = rand.Read(noise)
+		for row := range slices.Chunk(noise, 1<<20) {
+			_, err := db.Exec("INSERT INTO dropped VALUES (?)", row)
+			require.NoError(t, err)
+		}
+		return c.tableBytes() > 60<<20
+	})
 	full := c.tableBytes()
 	execute(t, db, "DROP TABLE dropped",
 		// TiDB keeps a dropped table for at least ten minutes. So let it have been dropped long ago, and let the next collection be soon.
