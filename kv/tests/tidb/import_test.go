@@ -126,7 +126,7 @@ func TestLightningFindsARowThatExists(t *testing.T) {
 	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE twice", "USE twice", itemsTable)
 	const settings = "parallel-import = true\n[conflict]\nstrategy = \"error\""
 	require.NoError(t, <-c.startLightning(t, writeItems(t, "twice", 0, 1000), settings))
-	require.ErrorContains(t, <-c.startLightning(t, writeItems(t, "twice", 999, 1000), settings), "Duplicate entry '999'")
+	require.ErrorContains(t, <-c.startLightning(t, writeItems(t, "twice", 999, 1000), settings), "primary key is '999'")
 }
 
 func TestImportIntoLoadsAFile(t *testing.T) {
