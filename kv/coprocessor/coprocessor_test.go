@@ -358,6 +358,17 @@ func TestChecksumHashesKeysWithTheirOldPrefix(t *testing.T) {
 	assert.True(t, proto.Equal(want, &got), "want %v, got %v", want, &got)
 }
 
+// TiDB stops reading at the first response without data.
+func TestEmptyRegionHasAResponseWithData(t *testing.T) {
+	for _, req := range []Request{
+		request(t, Checksum, &tipb.ChecksumRequest{}), analyzing(t, tipb.AnalyzeType_TypeIndex, 1, 1), analyzing(t, tipb.AnalyzeType_TypeFullSampling, 1, 1),
+	} {
+		result, err := Run(snapshotOf(t, nil), req)
+		require.NoError(t, err)
+		assert.NotEmpty(t, result.Data)
+	}
+}
+
 func analyzing(t testing.TB, tp tipb.AnalyzeType, size int64, rate float64) Request {
 	return request(t, Analyze, &tipb.AnalyzeReq{
 		Tp: tp, IdxReq: &tipb.AnalyzeIndexReq{NumColumns: 1, CmsketchDepth: 2, CmsketchWidth: 8},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"tinykv/kv/coprocessor/expr"
@@ -80,6 +81,11 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		return Result{}, err
 	}
 	data, err := proto.Marshal(resp)
+	if len(data) == 0 {
+		// TiDB takes a response without data for the end of all responses, and would miss the other regions. So the checksum of an
+		// empty region, whose fields are all 0, gets a field that TiDB skips.
+		data = protowire.AppendVarint(protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType), 0)
+	}
 	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
 }
 
