@@ -186,26 +186,32 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 	ack(n, out, 4)
 }
 
-// If the log holds the snapshot's last entry, the entries that follow it stay, since they may be acknowledged (§7).
+// If the log holds the snapshot's last entry, the entries that follow it stay, since they may be acknowledged (§7). Any other log
+// is replaced, even if its entry there has a later term (figure 8). All logs of three entries meet all snapshots.
 func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
-	c := newCluster(t, onlyForward)
-	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1, 1))
-	n.MustStep(snap(2, 1, snapshotAt(3, 1, voters(1, 2, 3))))
-	out := n.HandleReadies()
-	keeps(n, 3, 1, 1, 1, 1)
-	if len(n.Applied) != 3 {
-		c.Broken("entries 1 to 3 are committed and applied from the log", formatEntries(n.Applied))
-	}
-	c.Rule = answers
-	ack(n, out, 3)
-	c.Rule = replaces
-	c.Logf("a log whose entry 3 has another term")
-	n = c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1, 1))
-	n.MustStep(snap(2, 2, snapshotAt(3, 2, voters(1, 2, 3))))
-	n.HandleReadies()
-	if n.Installed == nil || n.LastIndex() != 3 {
-		c.Brokenf("the snapshot at 3/2 replaces the log, whose entry 3 has term 1", "installed %v, log up to %d", n.Installed != nil,
-			n.LastIndex())
+	for code := range uint64(3 * 3 * 3) {
+		terms := []uint64{1 + code/9, 1 + code/3%3, 1 + code%3}
+		if !slices.IsSorted(terms) {
+			continue
+		}
+		for position := range uint64(4 * 3) {
+			index, term := 1+position/3, 1+position%3
+			c := newCluster(t, onlyForward)
+			n := c.Start(1, logOf(voters(1, 2, 3), terms...))
+			n.MustStep(snap(2, 4, snapshotAt(index, term, voters(1, 2, 3))))
+			out := n.HandleReadies()
+			if index <= 3 && terms[index-1] == term {
+				keeps(n, index, terms...)
+				c.Check(len(n.Applied) == int(index), fmt.Sprintf("entries 1 to %d are applied from the log", index), "%s", formatEntries(n.Applied))
+			} else {
+				c.Rule = replaces
+				c.Check(n.Installed != nil && n.LastIndex() == index,
+					fmt.Sprintf("the snapshot at %d/%d replaces the log with the terms %v", index, term, terms),
+					"installed %v, log up to %d", n.Installed != nil, n.LastIndex())
+			}
+			c.Rule = answers
+			ack(n, out, index)
+		}
 	}
 }
 

@@ -17,8 +17,9 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others.
-var bounds = []string{"", "a", "g", "g0", "p", "t", "tt"}
+// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others, and "g" has very close
+// neighbours: no key comes right before it, and one right after.
+var bounds = []string{"", "a", "f\xff\xff", "g", "g\x00", "t", "tt"}
 
 // Heartbeats of any kind, also those that no correct store sends.
 func TestGeneratedHeartbeats(t *testing.T) {

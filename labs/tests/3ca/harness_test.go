@@ -119,7 +119,7 @@ func dot(key []byte) string {
 	if len(key) == 0 {
 		return "."
 	}
-	return string(key)
+	return strings.Trim(fmt.Sprintf("%q", key), `"`)
 }
 
 // play delivers heartbeats to new clusters, and compares each result and the regions afterwards.

@@ -31,7 +31,6 @@ type output struct {
 	changed   bool           // so has the configuration
 	unchecked bool           // the node has got input since the last Ready
 	paused    bool
-	failsOnce bool
 }
 
 // write is a Ready that isn't durable, and what it makes durable.
@@ -60,6 +59,21 @@ func (m *member) pause(paused bool) {
 	m.do(nil, func() { m.node.PauseApply(paused) }, func() { m.paused = paused })
 }
 
+// ready calls Ready. On a flaky disk each attempt fails one read later than the last, so that a failure hits each part of the work.
+func (m *member) ready() (raft.Ready, error) {
+	if !m.flaky {
+		return m.node.Ready()
+	}
+	for read := 1; ; read++ {
+		m.failingRead = read
+		rd, err := m.node.Ready()
+		failed := m.failingRead <= 0 && errors.Is(err, errRead)
+		if m.failingRead = 0; !failed {
+			return rd, err
+		}
+	}
+}
+
 // takeReady takes the next Ready and sends its immediate messages. It reports whether it did. After an input it takes
 // a Ready in any case, which must be empty if HasReady was false.
 func (m *member) takeReady() bool {
@@ -73,14 +87,7 @@ func (m *member) takeReady() bool {
 	}
 	var rd raft.Ready
 	var err error
-	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }, func() {
-		m.unreadable = m.failsOnce
-		rd, err = m.node.Ready()
-		if m.unreadable = false; errors.Is(err, errRead) {
-			m.failsOnce = false
-			rd, err = m.node.Ready()
-		}
-	}, func() {
+	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }, func() { rd, err = m.ready() }, func() {
 		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
 		m.compareReady(&rd, has)
 		m.compareMessages(&rd)

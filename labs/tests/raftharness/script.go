@@ -90,7 +90,8 @@ type member struct {
 	appliedConf         raft.ConfState
 	batches             map[uint64]uint64 // the start in which each batch of reads was sent
 	slowDisk, slowApply bool
-	unreadable, busy    bool // Entries fails; Snapshot is unavailable
+	flaky, busy         bool // see member.ready; Snapshot is unavailable
+	failingRead         int  // if above 0, the number of the call of Entries that fails
 
 	model // begins anew with each start
 }
@@ -103,7 +104,7 @@ func (m *member) InitialState() (raft.HardState, raft.ConfState, error) {
 }
 
 func (m *member) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
-	if m.unreadable {
+	if m.failingRead--; m.failingRead == 0 {
 		return nil, errRead
 	}
 	return m.MemoryStorage.Entries(lo, hi, maxBytes)
@@ -312,8 +313,8 @@ func SlowDisk(w *world) {
 			m.reportApplied(uint64(w.IntN(1 + int(m.reported))))
 		}
 	default:
-		w.sayf("node %d: Storage can't read entries during one Ready", m.id)
-		m.failsOnce = true
+		m.flaky = true
+		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds", m.id)
 	}
 }
 
@@ -336,7 +337,7 @@ func Compact(w *world) {
 	for _, m := range w.members {
 		old, _ := m.MemoryStorage.Snapshot()
 		first, _ := m.FirstIndex()
-		err := m.CreateSnapshot(m.applied, m.appliedConf, fmt.Append(nil, m.applied))
+		err := m.createSnapshot()
 		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8", "CreateSnapshot(%d) succeeds only if it is newer", m.applied)
 		upTo := m.applied - min(keep, m.applied)
 		err = m.Compact(upTo)
@@ -346,6 +347,24 @@ func Compact(w *world) {
 		m.check(now == max(first, upTo+1) && err == nil && term == w.committed[now-1].Term, "2ca.8",
 			"after Compact(%d) the log begins there, and knows that term", upTo)
 	}
+}
+
+// createSnapshot stores the application's state. The configuration belongs to the caller, so all its lists are overwritten afterwards.
+func (m *member) createSnapshot() error {
+	conf := m.appliedConf
+	for _, ids := range []*[]uint64{&conf.Voters, &conf.VotersOutgoing, &conf.Learners, &conf.LearnersNext} {
+		*ids = slices.Clone(*ids)
+	}
+	if err := m.CreateSnapshot(m.applied, conf, fmt.Append(nil, m.applied)); err != nil {
+		return err
+	}
+	for _, ids := range [][]uint64{conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext} {
+		clear(ids)
+	}
+	snap, _ := m.MemoryStorage.Snapshot()
+	want, got := rafttest.FormatConf(m.appliedConf), rafttest.FormatConf(snap.Metadata.ConfState)
+	m.check(got == want, "2ca.10", "its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
+	return nil
 }
 
 // Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may have the entries, and not know that
