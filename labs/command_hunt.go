@@ -73,7 +73,7 @@ test fails after your repair.`,
 			case h != nil && len(args) == 0:
 				return h.check(cmd.Context(), out)
 			case h != nil && h.scratch.Root == here.Root:
-				return errors.New("a new hunt replaces this copy: begin it in your workspace, after cd ../..")
+				return errors.New("a new hunt replaces this copy: run cd ../.. and begin it in your workspace")
 			}
 			if seed == 0 {
 				seed = 1 + rand.Uint64N(9999)
