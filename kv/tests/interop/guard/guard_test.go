@@ -39,8 +39,8 @@ var newer = []string{
 	"kvrpcpb.BatchGetRequest.need_commit_ts: the original has no field number 4",
 	"kvrpcpb.GetResponse.commit_ts: the original has no field number 7",
 	"kvrpcpb.KvPair.commit_ts: the original has no field number 4",
-	"kvrpcpb.Op.SharedLock: the original has no value 7",
-	"kvrpcpb.Op.SharedPessimisticLock: the original has no value 8",
+	"kvrpcpb.SharedLock: the original has no value 7",
+	"kvrpcpb.SharedPessimisticLock: the original has no value 8",
 }
 
 func TestOurProtocolIsASubsetOfTheOriginal(t *testing.T) {
