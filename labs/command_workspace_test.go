@@ -135,7 +135,7 @@ func TestCompletedStageNamesTheNext(t *testing.T) {
 	assert.Contains(t, out.String(), "make read STAGE="+stages[1].ID)
 	out.Reset()
 	printNextStage(&out, stages[len(stages)-1])
-	assert.NotContains(t, out.String(), "make read")
+	assert.NotContains(t, out.String(), "the next stage")
 }
 
 func readFile(t *testing.T, name string) string {
