@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 func run(m *testing.M) int {
 	// The client logs each connection. Option -v shows them.
 	if !testing.Verbose() {
-		log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{})
+		log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()})
 	}
 	dir, err := os.MkdirTemp("", "interop-")
 	if err != nil {

@@ -57,7 +57,7 @@ func main() {
 	flag.IntVar(&s.splitMiB, "split-mib", 0, "size of the parts into which the regions of a cluster split, in MiB; then their sizes are checked")
 	flag.Parse()
 
-	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{}) // the client's own log
+	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // the client's own log
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := run(ctx, s, os.Stdout); err != nil {

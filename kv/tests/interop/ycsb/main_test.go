@@ -47,7 +47,7 @@ func TestRawAndTransactionalWorkloadsShareACluster(t *testing.T) {
 
 func runWorkloads(t *testing.T, s settings) {
 	t.Helper()
-	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{}) // the client's own log
+	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // the client's own log
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	require.NoError(t, run(ctx, s, os.Stdout))
