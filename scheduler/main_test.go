@@ -242,16 +242,25 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	require.NoError(t, err)
 
 	etcd := connectToEtcd(t, members.Leader.URLs[0])
+	// change repeats a request until etcd has that many members. A request that fails may have taken effect.
+	change := func(want int, request func() error) (all []*etcdserverpb.Member) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			refusal := request()
+			list, err := etcd.MemberList(ctx)
+			require.NoError(c, err)
+			require.Len(c, list.Members, want, "etcd has answered: %v", refusal)
+			all = list.Members
+		}, time.Minute, 100*time.Millisecond)
+		return all
+	}
 	for _, old := range members.Members {
 		if old.ID == members.Leader.ID {
 			continue
 		}
-		require.Eventually(t, func() bool { _, err := etcd.MemberRemove(ctx, old.ID); return err == nil }, time.Minute, 100*time.Millisecond)
+		change(2, func() error { _, err := etcd.MemberRemove(ctx, old.ID); return err })
 		peer, name := freeURL(t), "new"+old.Name
-		var added *clientv3.MemberAddResponse
-		require.Eventually(t, func() bool { added, err = etcd.MemberAdd(ctx, []string{peer}); return err == nil }, time.Minute, 100*time.Millisecond)
 		var all []string
-		for _, m := range added.Members {
+		for _, m := range change(3, func() error { _, err := etcd.MemberAdd(ctx, []string{peer}); return err }) {
 			all = append(all, cmp.Or(m.Name, name)+"="+m.PeerURLs[0])
 		}
 		awaitAddress(t, launch(t, "--name", name, "--data-dir", t.TempDir(), "--listen-client-urls", anyPort, "--listen-peer-urls", peer,

@@ -57,6 +57,7 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 			require.Eventually(c, func() bool {
 				return next.store.ChangePeer(c.Context(), next.store.Contexts()[0], raft.ConfChangeRemoveNode, peer) == nil
 			}, stepLimit, tick)
+			n.store.ReportRegion(next.store.views.of(rightID).Region) // the peer may miss its removal, and this cluster has no scheduler
 			require.Eventually(c, func() bool { return n.dump() == "" }, stepLimit, tick)
 		}))
 		value, err := n.read("m")
