@@ -359,8 +359,8 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
-// survivingWrites returns the greatest value of each key that a survivor has: in its data, or in its log and acknowledged. It knows
-// nothing about regions.
+// survivingWrites returns the greatest value of each key that a survivor has: in its data, or in its log and acknowledged. Of regions
+// it knows only which ones have left a store.
 func (l *loss) survivingWrites() map[string]int {
 	inData, inLog := map[string]int{}, map[string]int{}
 	var regions []region.Region
@@ -370,10 +370,13 @@ func (l *loss) survivingWrites() map[string]int {
 		require.NoError(l.t, err)
 		pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
 		require.NoError(l.t, err)
+		left := l.removedRanges(data)
 		require.NoError(l.t, data.Close())
 		for _, pair := range pairs {
-			p := parsePut(pair.Key, pair.Value)
-			inData[p.key] = max(inData[p.key], p.value)
+			if !slices.ContainsFunc(left, func(r region.Range) bool { return r.Contains(pair.Key) }) {
+				p := parsePut(pair.Key, pair.Value)
+				inData[p.key] = max(inData[p.key], p.value)
+			}
 		}
 		log, err := segment.Open("/data/raft", segment.Options{FS: m.syncedDisk()})
 		require.NoError(l.t, err)
@@ -405,6 +408,21 @@ func (l *loss) survivingWrites() map[string]int {
 		}
 	}
 	return inData
+}
+
+// removedRanges returns the ranges of the peers that have applied their own removal. Such a peer keeps voting for a few election
+// timeouts, and then deletes its data, perhaps before the recovery has stopped its store.
+func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
+	ids, err := replica.RecordedRegions(data)
+	require.NoError(l.t, err)
+	for _, id := range ids {
+		r, _, err := replica.ReadRecord(data, id)
+		require.NoError(l.t, err)
+		if !r.Tombstone && !slices.Contains(r.Region.Peers, r.Peer) {
+			ranges = append(ranges, r.Region.Range)
+		}
+	}
+	return ranges
 }
 
 // noteEntry adds the acknowledged puts of an entry to greatest, unless it is applied: their region may have left the store since. A put
