@@ -143,6 +143,9 @@ func (c *comparison) run(words []string) (got, want any) {
 	if name == "spop" {
 		return got, c.popTheSame(words, got)
 	}
+	if slices.Equal(words, []string{"dbsize"}) { // Redis also counts the expired keys that it has not deleted yet
+		words = []string{"eval", "return #redis.call('keys', '*')", "0"}
+	}
 	want = c.theirs.do(words...)
 	switch results, executed := want.([]any); {
 	case name == "multi" && want == "+OK":
