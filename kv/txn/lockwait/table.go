@@ -71,8 +71,8 @@ func ReadAwaits(pairs []txn.Pair) *txn.KeyIsLockedError {
 }
 
 // PrewriteAwaits returns the lock that a prewrite with this result waits for, or nil. It waits only for older transactions, so
-// prewrites never wait in a cycle ("wait-die": Rosenkrantz et al. 1978). Little is lost: if a younger one commits, the prewrite
-// conflicts with it anyway.
+// prewrites never wait in a cycle (like "wait-die" of Rosenkrantz et al. 1978, with the ages reversed).
+// Little is lost: if a younger one commits, the prewrite conflicts with it anyway.
 func PrewriteAwaits(startTS uint64, result txn.Prewritten) *txn.KeyIsLockedError {
 	younger := func(l *txn.KeyIsLockedError) bool { return l.Lock.StartTS > startTS }
 	if len(result.Locked) == 0 || slices.ContainsFunc(result.Locked, younger) {
