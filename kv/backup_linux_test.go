@@ -162,7 +162,7 @@ func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand)
 	}
 }
 
-// measure runs a command on a cluster, checks its memory and that of all stores except one, and returns its time and its output.
+// measure runs a command on a cluster, checks the memory of the command and all stores but one, and returns its time and output.
 func measure(t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process)) (time.Duration, string) {
 	before := map[int]float64{}
 	for _, id := range c.Stores() {

@@ -34,7 +34,7 @@ const huntTries = 5
 // hunt is a search for a mistake in a scratch copy.
 type hunt struct {
 	Stage   string `json:"stage"`
-	Test    string `json:"test"`    // of the failing run
+	Test    string `json:"test"`    // the test that fails
 	Mistake string `json:"mistake"` // a hash of the mutant's name
 
 	scratch *workspace.Tree

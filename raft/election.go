@@ -196,7 +196,7 @@ func (r *raft) loseElection() {
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm sees each message of a later term first, and reports whether it is to be processed. The later term shows that
+// enterLaterTerm sees each message of a later term first, and reports whether to process it. The later term shows that
 // this node is out of date, so it becomes a follower in that term (§5.1; becomeFollower). It knows the leader if only leaders
 // send such a message (fromLeader).
 //

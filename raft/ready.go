@@ -81,7 +81,7 @@ func (r *raft) outputDue() bool {
 
 // Ready returns the work since the last Ready, each piece exactly once: what has changed of the states (lastHard, lastSoft),
 // the entries and the snapshot that no Ready has returned (unstable), and the outbox with the messages that buildOutput adds.
-// The result is the caller's, who may append to its slices; entries are shared with the log, not copied (U3).
+// The caller owns the result, and may append to its slices; entries are shared with the log, not copied (U3).
 //
 // Committed entries come in order, in portions of Config.MaxApplyBytes, up to applyLimit. They count as applying from now on,
 // and no longer against the leader's limit (releaseUncommitted).

@@ -117,8 +117,8 @@ func (p *progress) sent(entries []Entry) {
 // that index acknowledged.
 //
 // If the log lacks that entry, the follower rejects the append with a deferred MsgAppResp that repeats its Index and Context.
-// Hint and LogTerm name the last entry at which the logs can still be equal: neither its index nor its term is above those of
-// the missing one. So the leader needs one round trip for each differing term, not for each entry (end of §5.3). A search that
+// Hint and LogTerm name the last entry at which the logs can still be equal: its index and its term are at most the missing
+// entry's. So the leader needs one round trip for each differing term, not for each entry (end of §5.3). A search that
 // reaches a compacted entry ends there, with term 0.
 //
 // Errors of Storage are returned, and nothing is sent.

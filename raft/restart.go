@@ -7,7 +7,7 @@ import "fmt"
 // newRaftLog returns the log that storage holds, for a start or restart. Everything in it is durable, and the invariants of
 // raftLog and unstable hold.
 //
-// No entry may be applied twice: the application has those up to applied, and those that the snapshot covers. They are
+// No entry may be applied twice: the application has the entries up to applied, and all that the snapshot covers. They are
 // committed even if the hard state says less, since its commit index isn't always synced. The log isn't searched for
 // configuration changes, so any entry may be one (lastConfIndex).
 //

@@ -11,7 +11,7 @@ import (
 // then sends it nothing else until the outcome is known (ProgressSnapshot, pendingSnapshot).
 //
 // A snapshot is expensive, so a follower that hasn't responded lately (progress.active) gets none. Storage may also be creating
-// it still (ErrSnapshotTemporarilyUnavailable). Neither is an error: the progress is that of a probe in flight, so that the
+// it still (ErrSnapshotTemporarilyUnavailable). Neither is an error: the progress shows a probe in flight, so that the
 // next answered heartbeat leads to another attempt.
 //
 // It returns other errors of Storage, and an error for a snapshot that doesn't cover entry p.next. An error changes nothing.
@@ -55,8 +55,8 @@ func (m *Message) checkSnapshot() error {
 // acknowledged. That log only learns what is committed.
 //
 // Any other log is replaced. It is then empty, ends at the snapshot, and is committed up to there. The snapshot is pending
-// (unstable) and goes into the next Ready in place of the entries that it covers; it isn't applied yet, and no earlier write
-// makes anything durable any more. Its configuration takes effect at once (newMembership, switchToConfig), even if it lacks
+// (unstable) and goes into the next Ready in place of the entries that it covers; it isn't applied yet, and the end of an earlier
+// write no longer marks anything as durable. Its configuration takes effect at once (newMembership, switchToConfig), even if it lacks
 // this node. Messages are shared, so the log needs its own copy of the metadata (ConfState.clone), though not of the data.
 //
 // The answer is always a deferred MsgAppResp for the commit index, up to which the logs are equal. After an error of Storage,

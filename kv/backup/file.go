@@ -39,14 +39,14 @@ var (
 // Pair is a user's key, not encoded, with its value.
 type Pair struct {
 	Key, Value []byte
-	CommitTS   uint64 // of a version; 0 if it is not kept
-	ExpiresAt  uint64 // of a raw pair, in seconds since 1970; 0: never
+	CommitTS   uint64 // the version's commit timestamp; 0 if it is not kept
+	ExpiresAt  uint64 // when a raw pair expires, in seconds since 1970; 0: never
 	Deleted    bool   // the version is a delete, and has no value
 }
 
 // Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. Only keys and values count.
 type Checksum struct {
-	XOR   uint64 `json:"crc64xor"` // of the CRC-64 (ECMA) of each key followed by its value
+	XOR   uint64 `json:"crc64xor"` // XOR over the CRC-64 (ECMA) of each key followed by its value
 	Pairs uint64 `json:"total_kvs"`
 	Bytes uint64 `json:"total_bytes"` // the lengths of all keys and values together
 }
@@ -66,8 +66,8 @@ func (c *Checksum) Merge(o Checksum) {
 // Summary describes a complete data file.
 type Summary struct {
 	Checksum
-	Size   uint64 `json:"size"`   // of the file, in bytes
-	SHA256 []byte `json:"sha256"` // of the file
+	Size   uint64 `json:"size"`   // the file's size in bytes
+	SHA256 []byte `json:"sha256"` // the file's hash
 }
 
 // tally computes the Summary of the bytes and pairs that pass through a Writer or a Reader.
@@ -172,7 +172,7 @@ func NewReader(in io.Reader) *Reader {
 	return r
 }
 
-// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete file; ErrDamaged; those of the
+// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete file; ErrDamaged; any error from the
 // underlying reader.
 func (r *Reader) Next() (p Pair, _ error) {
 	if r.err == nil {

@@ -67,7 +67,7 @@ func TestReaderReturnsWhatTheWriterWrote(t *testing.T) {
 
 func TestChecksumIsTheCRC64OfKeyAndValue(t *testing.T) {
 	_, summary := write(t, []backup.Pair{{Key: []byte("1234"), Value: []byte("56789"), CommitTS: 7}})
-	const check = 0x995dc9bbdf1939fa // of CRC-64/XZ, for "123456789"
+	const check = 0x995dc9bbdf1939fa // the CRC-64/XZ of "123456789"
 	assert.Equal(t, backup.Checksum{XOR: check, Pairs: 1, Bytes: 9}, summary.Checksum)
 }
 

@@ -52,7 +52,7 @@ func (c *Client) replaced(at regionLocation) bool {
 	return false
 }
 
-// probe sends a peer a read that costs nothing, and returns the region error of the response, or nil. Errors: those of the transport.
+// probe sends a peer a read that costs nothing, and returns the region error of the response, or nil. Errors come from the transport.
 func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
 	defer cancel()

@@ -24,7 +24,7 @@ type aggregation struct {
 }
 
 type group struct {
-	values   table.Row // of groupBy
+	values   table.Row // the values of groupBy
 	partials []expr.Partial
 }
 

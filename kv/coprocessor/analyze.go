@@ -1,4 +1,4 @@
-// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects. TiDB merges those of all regions.
+// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects. TiDB merges the regions' results.
 //
 // They decide which plan runs, never what it returns. So it is acceptable that we count strings as different if their bytes are.
 

@@ -26,7 +26,7 @@ type cursor struct {
 
 	ranges    []region.Range // what has yet to be fetched
 	batch     []txn.Pair     // fetched, and not returned yet
-	batchSize int            // of the next batch
+	batchSize int            // how many pairs the next batch may have
 	last      []byte         // the key that was returned last
 
 	stopping bool   // see stop
@@ -40,7 +40,7 @@ func newCursor(snap engine.Snapshot, req Request) *cursor {
 // stop makes the cursor end before the next pair. The executors above it then return what they hold, as at the end of the data.
 func (c *cursor) stop() { c.stopping = true }
 
-// next returns the next pair, or nil at the end. Errors: txn.KeyIsLockedError, those of the snapshot.
+// next returns the next pair, or nil at the end. Errors: txn.KeyIsLockedError, or an error from the snapshot.
 func (c *cursor) next() (*txn.Pair, error) {
 	for len(c.batch) == 0 {
 		if len(c.ranges) == 0 {
@@ -93,7 +93,7 @@ func (c *cursor) fetch() (err error) {
 	return nil
 }
 
-// each calls f for all remaining pairs. Errors: those of next and of f.
+// each calls f for all remaining pairs. Errors come from next and f.
 func (c *cursor) each(f func(key, value []byte) error) error {
 	for {
 		pair, err := c.next()

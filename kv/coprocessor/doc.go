@@ -1,4 +1,4 @@
-// Package coprocessor runs parts of TiDB's queries next to the data, so that results cross the network and not tables. Run is a
+// Package coprocessor runs parts of TiDB's queries next to the data, so that results, not tables, cross the network. Run is a
 // pure function from a snapshot and a plan to a response.
 //
 // A plan is a chain of iterators. Each asks the one below it for a row when it needs one (Graefe, "Volcano", 1994):
@@ -20,7 +20,7 @@
 //
 // # Invariants
 //
-//  1. A response is right, or it is an error. What we don't implement is refused by name; BlacklistSQL keeps TiDB from sending it.
+//  1. A response is right, or it is an error. An error names what we don't implement; BlacklistSQL keeps TiDB from sending it.
 //  2. A result is partial. TiDB merges the groups, sorts the top rows and applies the limit again, because a table has many
 //     regions. So an executor may always do less: return a group in several parts, or more rows than the limit. It does so when
 //     its memory is full, and when it doesn't know the order of a collation.

@@ -37,7 +37,7 @@ const (
 type Request struct {
 	Kind     int64
 	Plan     []byte
-	Ranges   []region.Range // of user keys; read from first to last, or from last to first by a descending scan
+	Ranges   []region.Range // ranges of user keys; read from first to last, or from last to first by a descending scan
 	Read     txn.Read
 	PageRows uint64 // Select ends after about this many rows of its result; 0 for no limit
 
@@ -55,8 +55,8 @@ type Result struct {
 }
 
 // Run computes a request. An error of SQL, such as an overflow, is a part of the result.
-// Errors: txn.KeyIsLockedError for the first lock in the way; expr.ErrUnsupported, expr.ErrInvalid, table.ErrMalformed; those of
-// the snapshot.
+// Errors: txn.KeyIsLockedError for the first lock in the way; expr.ErrUnsupported, expr.ErrInvalid, table.ErrMalformed; any error
+// from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
 	if !ascend(req.Ranges) {
 		req.PageRows = 0 // one key couldn't say what is done

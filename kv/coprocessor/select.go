@@ -77,7 +77,7 @@ func pull(top *stage, columns []uint32, c *cursor, pageRows uint64) (data []byte
 // A stage is an executor in its chain.
 type stage struct {
 	executor
-	width int    // of its rows
+	width int    // the number of columns in its rows
 	rows  uint64 // so far
 }
 
@@ -122,7 +122,7 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor) ([]*stage, error) {
 	return chain, err
 }
 
-// isPartial reports whether a step may leave work to TiDB (invariant 2). To filter or count its rows would be wrong.
+// isPartial reports whether a step may leave work to TiDB (invariant 2). A later step must not filter or count its rows.
 func isPartial(step *tipb.Executor) bool {
 	return step.GetAggregation() != nil || step.GetTopN() != nil || len(step.GetLimit().GetPartitionBy()) > 0
 }

@@ -32,7 +32,7 @@ type sampler struct {
 	random  *rand.Rand
 	seen    int64
 	samples []*tipb.RowSample
-	bytes   int // of the samples
+	bytes   int // the size of the samples
 }
 
 func (s *sampler) offer(row [][]byte) {

@@ -1,5 +1,5 @@
-// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and keeps the better half. The last
-// of those is the bar that later rows have to pass. This takes as many comparisons as a heap, and equal rows keep their order.
+// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and keeps the better half. A later
+// row must sort before the last row that was kept. This takes as many comparisons as a heap, and equal rows keep their order.
 
 package coprocessor
 

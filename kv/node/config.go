@@ -56,7 +56,7 @@ type Config struct {
 	LogEntries   uint64            // entries that a region's log may have before it is compacted; 0: 65536
 	With         []string          // optimizations that are turned on: see ExtraOptimizations
 	Without      []string          // optimizations that are turned off: see Optimizations
-	Compression  string            // of messages and snapshots to other stores: "gzip", or "none" or ""
+	Compression  string            // compresses messages and snapshots to other stores: "gzip"; "none" or "" for off
 	Faults       bool              // let the status page cut the connections to other stores, and set fail points
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or a

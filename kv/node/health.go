@@ -48,7 +48,7 @@ type selfHealth struct {
 
 // diskProbe is the result of the last probe of the disk.
 type diskProbe struct {
-	begun                     time.Time // of the probe that is running; zero if none is
+	begun                     time.Time // when the running probe began; zero if none runs
 	err                       error
 	capacity, available, used uint64 // bytes
 }

@@ -456,7 +456,7 @@ func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
 func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		spare := s.addStore()
-		spare.setFree(200) // of a large disk
+		spare.setFree(200) // on a large disk
 		s.leader.setFree(100)
 		s.awaitProblem("low-space", s.leader)
 		s.awaitStores(0, s.leader, s.follower, s.other)

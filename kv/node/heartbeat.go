@@ -25,7 +25,7 @@ type heartbeats struct {
 	storage storage
 	stream  *client.Heartbeats
 	regions map[uint64]regionHeartbeat
-	stores  map[uint64]bool // of the peers of its regions, since loaded
+	stores  map[uint64]bool // the stores that have had a peer of its regions since loaded
 	loaded  time.Time       // when stores was last cleared
 }
 

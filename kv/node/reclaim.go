@@ -39,7 +39,7 @@ type watchedEngine struct {
 // deletions is what was deleted during one round.
 type deletions struct {
 	ranges []deletedRange
-	count  uint64   // of single keys
+	count  uint64   // the number of single keys deleted
 	keys   [][]byte // a sample of them: one of 1<<shift
 	shift  int
 }

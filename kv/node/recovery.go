@@ -146,7 +146,7 @@ type stoppedStore struct {
 
 	mu    sync.Mutex // guards the disks and all below
 	state admin.RecoveryState
-	ended bool // the disks must not be used any more
+	ended bool // the disks must no longer be used
 }
 
 func (s *stoppedStore) end() {

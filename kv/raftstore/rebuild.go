@@ -36,7 +36,7 @@ func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	return replicas, err
 }
 
-// Rebuild carries out the store's part of a plan, durably. The options are those of Inspect.
+// Rebuild carries out the store's part of a plan, durably. It uses the same options as Inspect.
 func Rebuild(disks Options, plan recovery.Plan) error {
 	own := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(r recovery.NewRegion) bool { return r.StoreID != disks.StoreID })
 	if err := completeSources(disks, own); err != nil {
@@ -91,7 +91,7 @@ func completeSources(disks Options, own []recovery.NewRegion) error {
 	return err
 }
 
-// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes those of its keys that no new region of the store takes
+// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes its keys, unless a new region of the store takes them
 // over. The store removes the log when it runs again.
 func tombstoneBatch(rec replica.Record, own []recovery.NewRegion) *engine.Batch {
 	b := new(engine.Batch)

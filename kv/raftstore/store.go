@@ -122,7 +122,7 @@ type RaftStore struct {
 	background *background
 	checksums  sync.Map               // region id -> its last *checksumJob
 	waits      [numWaits]atomic.Int64 // when each began, on the clock, plus 1; 0: it isn't running
-	nextID     atomic.Uint64          // of requests
+	nextID     atomic.Uint64          // numbers the requests
 	stopped    chan struct{}          // is closed when the loop has ended
 	closing    sync.Once
 }

@@ -133,8 +133,8 @@ func userBound(bound mvcc.Key) ([]byte, error) {
 	return bound.User()
 }
 
-// export writes the pairs that a read finds in a range. They count as committed at its timestamp. Errors: those of txn.Scan and of w, and
-// txn.KeyIsLockedError.
+// export writes the pairs that a read finds in a range. They count as committed at its timestamp. Errors: txn.KeyIsLockedError, or an
+// error from txn.Scan or w.
 func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) error {
 	for limit := uint32(exportPairs); ; {
 		pairs, err := txn.Scan(snap, txn.ScanOptions{Start: start, End: end, Limit: limit}, read)

@@ -61,7 +61,7 @@ func (c *fastCommits) begin(ctx context.Context, keys [][]byte) (end func(), err
 	}, nil
 }
 
-// prewrite executes txn.Prewrite once, with the timestamps of this store. Errors: those of execute.
+// prewrite executes txn.Prewrite once, with the timestamps of this store. Errors come from execute.
 func (s *Server) prewrite(ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte) (result txn.Prewritten, err error) {
 	if req.AsyncCommit || req.OnePC {
 		end, err := s.fastCommits.begin(ctx, keys)

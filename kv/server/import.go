@@ -221,7 +221,7 @@ func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	return os.OpenInRoot(dir, req.GetName())
 }
 
-// SetDownloadSpeedLimit accepts only the absence of a limit.
+// SetDownloadSpeedLimit refuses any limit.
 func (im *importer) SetDownloadSpeedLimit(
 	_ context.Context, req *importpb.SetDownloadSpeedLimitRequest,
 ) (*importpb.SetDownloadSpeedLimitResponse, error) {

@@ -140,7 +140,7 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 		}
 
 		const minCommitTS = 40
-		want, puts := map[string][]byte{}, map[string][]string{} // puts: those that count as duplicates, the newest first
+		want, puts := map[string][]byte{}, map[string][]string{} // puts has the puts that count as duplicates, the newest first
 		for _, ts := range slices.Sorted(maps.Keys(imports)) {
 			for key, value := range imports[ts] {
 				if ts <= minCommitTS || value == nil {

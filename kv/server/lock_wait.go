@@ -20,7 +20,7 @@ import (
 
 const (
 	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds, and tens of them in a busy store.
-	// A lock that stays longer may be of a dead client: the request's client has to ask the primary.
+	// A lock that stays longer may belong to a dead client: the request's client has to ask the primary.
 	briefWait = 100 * time.Millisecond
 	// passableWait is the bound for a read whose client can pass the lock by asking the primary (txn.MinCommitTSPushed).
 	passableWait = 20 * time.Millisecond
@@ -111,7 +111,7 @@ func (s *Server) waitBriefly(ctx context.Context, rc *kvrpcpb.Context, kind stri
 	return err
 }
 
-// stillLocked reports whether the leader has the lock now. Errors: those of readSnapshot.
+// stillLocked reports whether the leader has the lock now. Errors come from readSnapshot.
 func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *txn.KeyIsLockedError) (stays bool, err error) {
 	err = s.readSnapshot(ctx, leaderOnly(rc), func(snap engine.Snapshot) error {
 		reader := mvcc.NewReader(snap)
@@ -124,7 +124,7 @@ func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *t
 }
 
 // lockKeys executes txn.LockKeys until it succeeds, fails for a reason other than a lock, or has waited long enough. Errors:
-// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; those of execute.
+// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any error from execute.
 func (s *Server) lockKeys(ctx context.Context, req *kvrpcpb.PessimisticLockRequest, lock txn.LockRequest, keys [][]byte) ([]txn.LockedKey, error) {
 	r, woken, leave := s.lockWaits.request(lock.StartTS, req.GetContext().GetResourceGroupTag())
 	defer leave()

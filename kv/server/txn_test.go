@@ -201,7 +201,7 @@ func TestRequestWaitsForALock(t *testing.T) {
 	srv.waiting(0)
 }
 
-// A stream runs only so many requests at once. Those that wait must leave room for the one that ends their wait.
+// A stream runs only so many requests at once. Waiting requests must leave room for the one that ends their wait.
 func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})

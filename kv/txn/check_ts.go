@@ -40,7 +40,7 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 
 // CheckRange returns a WriteConflictError with RCCheckTS if the read has CheckTS, and a later timestamp might see something else
 // from start, inclusive, to end, exclusive: a key has a record above TS, or a lock that changes its value and that the client has not
-// resolved. An empty key is no bound. Errors: also those of the snapshot.
+// resolved. An empty key is no bound. Other errors come from the snapshot.
 func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	if !read.CheckTS {
 		return nil

@@ -40,7 +40,7 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 //
 // A commit below the lock's MinCommitTS would change what a reader has seen: CommitTSExpiredError. Without the transaction's lock,
 // nothing can be committed. That is fine if the transaction is committed on the key, because this client or another one was here
-// before; otherwise the error is TxnLockNotFoundError. Other errors are those of the reader.
+// before; otherwise the error is TxnLockNotFoundError. Other errors come from the reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -72,7 +72,7 @@ func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }
 
-// extendCommit completes the record of a lock that Percolator doesn't have, before it is written at commitTS. Errors: those of the reader.
+// extendCommit completes the record of a lock that Percolator doesn't have, before it is written at commitTS. Errors come from the reader.
 func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS uint64, write *mvcc.Write) error {
 	if lock.Kind == mvcc.KindPessimistic { // the client forgot to release it, and it changes nothing
 		write.Kind = mvcc.KindLock

@@ -20,7 +20,7 @@ type Version struct {
 // Import returns the batch that adds versions, whose keys must ascend. It neither waits for locks nor looks for conflicts, and reads
 // above their timestamps change: the caller must know that no transaction depends on these keys. Importing a version again changes
 // nothing. The caller must not change the values afterwards.
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, those of the snapshot.
+// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or an error from the snapshot.
 func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	if len(versions) == 0 {
@@ -72,9 +72,9 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	return batch, nil
 }
 
-// FindDuplicates calls visit for the puts of each key in [start, end) that was put above minCommitTS while it had a value: for those
-// puts, the newest first, and for the one that they have hidden. A delete ends the search in a key. An empty bound is no bound.
-// Errors: that of visit, those of the snapshot.
+// FindDuplicates finds the keys in [start, end) where a put above minCommitTS has overwritten another put. For each such key it calls
+// visit with the puts above minCommitTS, newest first, and then with the put below them, if any. A delete ends the search in a key.
+// An empty bound is no bound. Errors come from visit and the snapshot.
 func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64, visit func(Version) error) error {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()

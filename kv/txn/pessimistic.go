@@ -85,7 +85,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 
 // lockKey adds the pessimistic lock of one key to the batch, and returns what the transaction sees of the key at req.ForUpdateTS:
 // Found, and Value if req.ReturnValues is set. The lock has the request's Primary, StartTS, ForUpdateTS, TTL and MinCommitTS.
-// Errors are those below, and those of the reader.
+// It returns the errors below, and any error from the reader.
 //
 // The lock of another transaction is a KeyIsLockedError. A prewritten lock of this one has a value that must not be lost:
 // ErrBadMutation. Its own pessimistic lock stays as it is, unless the request has a greater ForUpdateTS. Then it is renewed, but
@@ -161,7 +161,7 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 
 // UnlockKeys returns the batch that releases the pessimistic locks that a transaction took on keys with a ForUpdateTS of at most
 // forUpdateTS. The transaction may go on and lock the keys again, so it leaves no record. The request may arrive late, so all other
-// locks stay. Errors, which leave no batch: those of checkKeys and of the snapshot.
+// locks stay. Errors come from checkKeys and the snapshot, and leave no batch.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -218,8 +218,8 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 	return result, nil
 }
 
-// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other requests. It is that of the key's lock, or
-// else the timestamp of its newest record, which is returned, too.
+// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other requests. If the key is locked, it is the lock's
+// ForUpdateTS. Otherwise it is the timestamp of the key's newest record, which is returned, too.
 func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, newest *mvcc.Version, err error) {
 	if !req.Force {
 		return 0, nil, nil

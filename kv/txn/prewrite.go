@@ -88,7 +88,7 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 
 // Prewrite locks the keys of all mutations together with their new values, or none of them (Percolator, figure 6). After it has
 // succeeded for all keys of the transaction, nothing but a rollback can prevent the commit. An error leaves no batch and no result.
-// It may be that of [PrewriteRequest.check] or of the snapshot.
+// It may come from [PrewriteRequest.check] or the snapshot.
 //
 // Each key gets a verdict. A key that the transaction has locked is fine, because the request may arrive twice. Any other key is
 // refused for the first of these reasons, since each asks something else of the client:

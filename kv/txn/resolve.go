@@ -75,7 +75,7 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 // transaction to its commit timestamp (commitResolved), or to 0 if it was rolled back. Several clients may do this at once, so keys
 // without a lock of these transactions are skipped.
 //
-// Errors, which leave no batch: those of commitResolved and rollbackKey, and of the snapshot.
+// Errors come from commitResolved, rollbackKey and the snapshot, and leave no batch.
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -103,7 +103,8 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 	return batch, nil
 }
 
-// commitResolved adds the commit of a key's lock to the batch, for a client other than its own. Errors: ErrBadTimestamp; those of commitKey.
+// commitResolved adds the commit of a key's lock to the batch, for a client that doesn't own the lock.
+// Errors: ErrBadTimestamp, or an error from commitKey.
 func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *mvcc.Lock, commitTS uint64) error {
 	switch {
 	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
@@ -117,7 +118,7 @@ func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *
 }
 
 // ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it back, as Rollback does: also on keys
-// without its lock, where a late prewrite then fails. Errors: those of Resolve and Rollback.
+// without its lock, where a late prewrite then fails. Errors come from Resolve and Rollback.
 func ResolveKeys(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if commitTS == 0 {
 		return Rollback(snap, keys, startTS)

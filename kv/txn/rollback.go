@@ -53,7 +53,7 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 // and never will: a record (recordRollback) stops a prewrite that is still on its way. The lock of another transaction stays.
 //
 // A transaction ends only once. If it was rolled back on the key, nothing changes. If it is committed there, the error is
-// CommittedError. Other errors are those of the reader.
+// CommittedError. Other errors come from the reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -85,7 +85,7 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 }
 
 // recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that another transaction has a lock on
-// the key. That transaction may still commit below startTS, so the record's LastChange stays unknown. Errors: those of the reader.
+// the key. That transaction may still commit below startTS, so the record's LastChange stays unknown. Errors come from the reader.
 //
 // A fast commit may have a version at startTS. Then that record stays, and gets OverlappedRollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {

@@ -24,7 +24,7 @@ type ScanOptions struct {
 // Get treats it (blockedBy, valueOfLock). But a locked key doesn't end the scan, so that the client learns of many locks at once:
 // it has a pair with a KeyIsLockedError, which counts towards Limit. With KeyOnly every value is nil.
 //
-// Errors, which leave no result: those of [result.add], of the snapshot, and of a stored key that does not decode.
+// Errors come from [result.add], the snapshot, or a stored key that does not decode. They leave no result.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
 	if options.Reverse {

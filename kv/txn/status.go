@@ -76,14 +76,14 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 }
 
 // primaryStatus returns the status of a transaction from its primary, and adds to the batch what makes that answer final. lock is
-// the transaction's lock on req.Primary, or nil. The status has the lock if it stays. Errors: those of the reader.
+// the transaction's lock on req.Primary, or nil. The status has the lock if it stays. Errors come from the reader.
 //
 // The client of a lock that has [expired] at req.CurrentTS counts as dead, and the transaction is rolled back: TTLExpireRollback.
 //
 // A live transaction stays, and a reader shouldn't wait for it. So the lock's MinCommitTS rises above req.CallerStartTS, unless it
 // is there already, and the action is MinCommitTSPushed. The transaction must be able to get that timestamp soon, so it is at most
 // req.CurrentTS, or just above the caller's. A writer (CallerStartTS is 0) gains nothing by this, and a lock without a MinCommitTS
-// is of a client that can't handle it. Both get NoAction.
+// belongs to a client that can't handle it. Both get NoAction.
 //
 // Without a lock, the transaction may have ended on the key, and the status says how, with NoAction. Otherwise its prewrite may
 // still arrive. With RollbackIfNotExist that prewrite must fail: LockNotExistRollback. Without it, the error is TxnNotFoundError.

@@ -5584,7 +5584,7 @@ type Deadlock struct {
 	LockKey []byte `protobuf:"bytes,2,opt,name=lock_key,json=lockKey,proto3" json:"lock_key,omitempty"`
 	// Hash of the key that closes the cycle.
 	DeadlockKeyHash uint64 `protobuf:"varint,3,opt,name=deadlock_key_hash,json=deadlockKeyHash,proto3" json:"deadlock_key_hash,omitempty"`
-	// All waits of the cycle, each for the transaction of the next one. The last is that of the request.
+	// All waits of the cycle, each for the transaction of the next one. The last is this request's wait.
 	WaitChain []*deadlock.WaitForEntry `protobuf:"bytes,4,rep,name=wait_chain,json=waitChain,proto3" json:"wait_chain,omitempty"`
 	// The key that closes the cycle.
 	DeadlockKey   []byte `protobuf:"bytes,5,opt,name=deadlock_key,json=deadlockKey,proto3" json:"deadlock_key,omitempty"`

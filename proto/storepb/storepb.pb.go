@@ -815,7 +815,7 @@ func (x *LockWait) GetTag() []byte {
 // Reports a deadlock.
 type DetectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The waits of the cycle, each for the transaction of the next one. The last is that of the caller.
+	// The waits of the cycle, each for the transaction of the next one. The last is the caller's wait.
 	Cycle         []*LockWait `protobuf:"bytes,3,rep,name=cycle,proto3" json:"cycle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

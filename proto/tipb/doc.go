@@ -2,6 +2,6 @@
 
 // Package tipb has the plans that TiDB sends to a store's coprocessor, and their results.
 //
-// Names and numbers are those of TiDB's module tipb. It has many files in proto2; this is the part that kv/coprocessor uses,
+// Names and numbers come from TiDB's module tipb. It has many files in proto2; this is the part that kv/coprocessor uses,
 // in proto3, which is the same on the wire. Package kv/coprocessor/table describes datums, keys and rows.
 package tipb

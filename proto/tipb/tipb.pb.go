@@ -6,7 +6,7 @@
 
 // Package tipb has the plans that TiDB sends to a store's coprocessor, and their results.
 //
-// Names and numbers are those of TiDB's module tipb. It has many files in proto2; this is the part that kv/coprocessor uses,
+// Names and numbers come from TiDB's module tipb. It has many files in proto2; this is the part that kv/coprocessor uses,
 // in proto3, which is the same on the wire. Package kv/coprocessor/table describes datums, keys and rows.
 
 package tipb
@@ -790,7 +790,7 @@ func (x *TableScan) GetPrimaryColumnIds() []int64 {
 // Reads the entries of an index.
 type IndexScan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The columns of the index; then those of the handle and the id of the partition, if they are wanted.
+	// The columns of the index; then the handle's columns and the id of the partition, if they are wanted.
 	Columns []*ColumnInfo `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"`
 	// From the last key to the first.
 	Desc          bool `protobuf:"varint,4,opt,name=desc,proto3" json:"desc,omitempty"`
@@ -1025,7 +1025,7 @@ func (x *Projection) GetExprs() []*Expr {
 	return nil
 }
 
-// GROUP BY. A row of the result has the values of the functions, then those of the group.
+// GROUP BY. A row of the result has the values of the functions, then the group's values.
 type Aggregation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without any, all rows are one group.

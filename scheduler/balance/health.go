@@ -1,5 +1,5 @@
-// The view of health: what is wrong with the cluster, and what the balancer does about it, or why it can't. Everything that shows the
-// health of the cluster shows this.
+// The view of health: what is wrong with the cluster, and what the balancer does about it, or why it can't. All reports of the
+// cluster's health come from here.
 
 package balance
 
@@ -27,7 +27,7 @@ const (
 	slowStep = 20 * time.Second
 )
 
-// Health returns the problems of the cluster: those of stores, then those of regions. Regions with the same problem share an element.
+// Health returns the problems of the cluster, first for stores and then for regions. Regions with the same problem share an element.
 // It changes nothing, and takes time in proportion to the number of regions.
 func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 	v := &healthView{Balancer: b, c: c, all: b.survey(c, now), now: now, shared: map[problemKey]int{}}
@@ -45,7 +45,7 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 	return v.found
 }
 
-// IsLed reports whether a region is believed to have a leader: that has reported recently, and its store works. A leader without a
+// IsLed reports whether a region is believed to have a leader: one has reported recently, and its store works. A leader without a
 // majority steps down, and stops reporting.
 func (b *Balancer) IsLed(c *cluster.Cluster, r *cluster.RegionInfo, now int64) bool {
 	return now-max(r.Reported, b.started) < disconnectedAfter.Milliseconds() && (r.Leader.StoreID == 0 || !b.isFailing(c, r.Leader.StoreID, now))
@@ -66,7 +66,7 @@ type problemKey struct {
 	what, remedy string
 }
 
-// add adds a problem, of a region unless regionID is 0.
+// add adds a problem. It concerns a region unless regionID is 0.
 func (v *healthView) add(regionID uint64, p cluster.Problem) {
 	key := problemKey{p.Store, p.What, p.Remedy}
 	i, known := v.shared[key]

@@ -164,7 +164,7 @@ func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *st
 }
 
 // staysFuller reports whether the store from still has a greater load than the store to after a replica has moved between them.
-// cost is that of the region ([cost]). Then the move makes the sum of bytes² / capacity smaller.
+// cost is the region's [cost]. Then the move makes the sum of bytes² / capacity smaller.
 func staysFuller(from, to *store, cost int64) bool {
 	return float64(from.bytes-cost)/float64(from.capacity) > float64(to.bytes+cost)/float64(to.capacity)*(1+tolerance)
 }

@@ -21,7 +21,7 @@ type timeout struct {
 	at   int64
 }
 
-// doubt is a peer that has not responded to the leader on a store for DownAfter. The fault may be that of their link.
+// doubt is a peer that has not responded to one leader for DownAfter. Perhaps only the link between their stores is broken.
 type doubt struct {
 	leader uint64
 	at     int64
@@ -34,8 +34,8 @@ func isLowOnSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Avail
 // or must go. So none goes back and forth.
 func isOutOfSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < s.Reserve() }
 
-// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. A store that this scheduler has not heard
-// yet gets its time.
+// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence counts only from the
+// start of this balancer.
 func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID) // an unknown store has been silent since the start
 	return b.silence(&info, now) >= disconnectedAfter || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone

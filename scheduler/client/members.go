@@ -28,7 +28,7 @@ func (c *Client) followMembers() {
 	}
 }
 
-// checkInterval is how long an attempt takes before the client checks who leads, and the time between two checks.
+// checkInterval is how long an attempt takes before the client checks which member leads, and the time between two checks.
 const checkInterval = 500 * time.Millisecond
 
 // watch calls giveUp when the members name another leader, or after attemptTimeout, unless stop is called first. So an attempt at a

@@ -1,4 +1,4 @@
-// Health: the problems that this scheduler finds in itself, and while it leads, those of the cluster.
+// Health: the problems that this scheduler finds in itself and, while it leads, in the cluster.
 
 package server
 

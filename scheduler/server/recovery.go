@@ -9,8 +9,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// RemoveFailedStore makes a store a tombstone, whatever replicas it has. Errors: balance.ErrNotNow while it sends heartbeats; those of
-// cluster.Cluster.RemoveFailedStore.
+// RemoveFailedStore makes a store a tombstone, whatever replicas it has. Errors: balance.ErrNotNow while it sends heartbeats; any error
+// from cluster.Cluster.RemoveFailedStore.
 func (s *Server) RemoveFailedStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {

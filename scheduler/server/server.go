@@ -87,7 +87,7 @@ type Server struct {
 	stopped    error         // the error from stopping the last leadership; read it after campaigner is done
 }
 
-// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Its errors are those of AwaitLeader.
+// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors come from AwaitLeader.
 func New(ctx context.Context, opts Options) (*Server, error) {
 	s := Start(opts)
 	if err := s.AwaitLeader(ctx); err != nil {

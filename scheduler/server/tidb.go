@@ -96,7 +96,7 @@ func (s *Server) GetExternalTimestamp(_ context.Context, req *pdpb.GetExternalTi
 }
 
 // AdvanceTimestamps makes all later timestamps greater than ts, durably. A restore needs that: its versions have the timestamps of
-// another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, those of package tso.
+// another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, or an error from package tso.
 func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	l, err := s.leading()
 	if err != nil {

@@ -274,7 +274,7 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 
 // commitTimestamp allocates a timestamp of at least minCommitTS, above all versions of locked keys. The first one is high enough,
 // unless a client has read at a timestamp of the future. Then it waits: a lock that was prewritten for an async commit can't be
-// committed any lower. Errors: those of the cluster.
+// committed any lower. Errors come from the cluster.
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)

@@ -1,4 +1,4 @@
-// Aggregate functions. A store computes their partial results, and TiDB merges those of all regions: it adds the counts and the
+// Aggregate functions. A store computes their partial results, and TiDB merges the results of all regions: it adds the counts and the
 // sums, and divides at the end for AVG.
 
 package expr
@@ -48,7 +48,7 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 	return a, err
 }
 
-// Argument returns the function's argument for a row. Errors: those of Expr.Eval.
+// Argument returns the function's argument for a row. Errors come from Expr.Eval.
 func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.Eval(row) }
 
 // Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we don't know the order.

@@ -145,9 +145,9 @@ func (env *Env) parseFloat(s []byte) (float64, error) {
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
 }
 
-// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors: those of Eval.
+// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come from Eval.
 //
-// A false condition spares the row the later ones, with their errors and warnings. As in TiDB, an integer that is NULL doesn't.
+// After a false condition the rest are skipped, with their errors and warnings. As in TiDB, they are not skipped after a NULL integer.
 func AllHold(conditions []Expr, row table.Row) (bool, error) {
 	all := true
 	for i := range conditions {

@@ -13,7 +13,7 @@
 //
 //  1. A result is what TiDB would compute, including NULL, overflow, warnings and time zones. Where TiDB differs from MySQL, we
 //     follow TiDB: it must not matter where an expression runs.
-//  2. Whatever is not in the table is refused by name, and is in the blacklist.
+//  2. A function that is not in the table is in the blacklist, and gets an error that names it.
 //  3. No tree and no row makes it panic.
 //
 // # What it leaves out

@@ -53,8 +53,8 @@ func outOfRange(sqlType, expression string) *Error {
 
 // Env is the session of one request. Its expressions must be used by one goroutine.
 type Env struct {
-	Flags    uint64         // of the statement
-	Zone     *time.Location // of the session
+	Flags    uint64         // the statement's flags
+	Zone     *time.Location // the session's time zone
 	Warnings []*Error       // so far
 }
 

@@ -52,7 +52,7 @@ func (env *Env) CompileAll(nodes []*tipb.Expr, width int) (exprs []Expr, err err
 	return exprs, nil
 }
 
-// EvalAll appends the value of each expression to values. Errors: those of Eval.
+// EvalAll appends the value of each expression to values. Errors come from Eval.
 func EvalAll(values table.Row, exprs []Expr, row table.Row) (table.Row, error) {
 	for i := range exprs {
 		d, err := exprs[i].Eval(row)

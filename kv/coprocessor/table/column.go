@@ -26,7 +26,7 @@ const (
 type Type struct {
 	Code      int32 // such as TypeLong
 	Unsigned  bool
-	Collation Collation // of a string
+	Collation Collation // only for strings
 }
 
 // Integer reports whether SQL treats the type's values as integers.

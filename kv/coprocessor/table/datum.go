@@ -144,7 +144,7 @@ func Decode(b []byte) (d Datum, rest []byte, err error) {
 
 // DecodeBody is Decode for a datum whose flag is known and left out.
 func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
-	size := -1 // of the body
+	size := -1 // the body's size
 	switch flag {
 	case FlagNull:
 		size = 0

@@ -31,7 +31,7 @@ const (
 
 // IndexDecoder decodes the entries of an index.
 type IndexDecoder struct {
-	Columns []Column // of the index; then of the handle and PartitionColumn, if they are wanted
+	Columns []Column // the indexed columns; then the handle's columns and PartitionColumn, if they are wanted
 
 	row, datums Row // reused
 }

@@ -84,7 +84,7 @@ func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
 
 // storedRow is the value of a row. The zero value has no columns.
 type storedRow struct {
-	datums Row // of format 1
+	datums Row // only in format 1
 
 	values             int // how many columns are not NULL
 	idSize, offsetSize int

@@ -12,7 +12,7 @@ import (
 	"tinykv/raft"
 )
 
-// versionMargin lifts the version of new regions above those that only failed stores and their clients have seen.
+// versionMargin lifts the version of new regions above any version that only the failed stores and their clients have seen.
 const versionMargin = 1 << 16
 
 // Replica is a surviving replica that has data. The replicas of one store don't overlap.
@@ -20,7 +20,7 @@ type Replica struct {
 	Peer   region.Peer
 	Region region.Region // as applied
 	Conf   raft.ConfState
-	Last   raftlog.Position // of its log
+	Last   raftlog.Position // the last entry of its log
 	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership change that is not applied.
 	Changing bool
 }
@@ -29,12 +29,12 @@ type Replica struct {
 type Plan struct {
 	Keep    []uint64    // ids of the regions that stay as they are, in the order of their keys
 	Rebuild []NewRegion // in the order of their keys
-	Version uint64      // of the new regions
+	Version uint64      // the version of all new regions
 }
 
 // NewRegion is a region that the recovery creates, with one replica.
 type NewRegion struct {
-	ID      uint64 // of the region and of its peer. NewPlan leaves it to the caller.
+	ID      uint64 // identifies both the region and its peer; the caller of NewPlan sets it
 	Range   region.Range
 	StoreID uint64
 	From    uint64 // the region whose replica on that store has the data; 0 if no replica has survived, and the region is empty

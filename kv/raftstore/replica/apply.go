@@ -51,7 +51,7 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 //
 // A write (command.Decode) goes into the batch as a whole (batchFor, engine.Batch.Append), or not at all if the region has
 // changed so that it no longer fits. If it was proposed at another Version, its result is EpochNotMatchError with the current
-// region; otherwise it is that of checkBatch. ConfVer doesn't matter: it says who holds the region, not what is in it. An entry
+// region; otherwise checkBatch gives the result. ConfVer doesn't matter: it says which stores hold the region, not what is in it. An entry
 // without data only opens a term (Raft §8). Configuration changes and other commands belong to applyConfChange and applyAdmin.
 //
 // err stops the store, because a replica that skipped an entry would differ from the others. An entry with another index, or

@@ -69,7 +69,7 @@ func (r *Replica) CompactableBytes() uint64 {
 
 // applyCompactLog applies a command.CompactLog, the entry at index own. The command only allows compaction: it raises target,
 // and bytes stays proportional to the number of entries after that. It changes nothing unless it names an entry of this log
-// (TermOf) that is after target and before own. Errors are those of the log.
+// (TermOf) that is after target and before own. Errors come from the log.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= own {
@@ -172,11 +172,10 @@ func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog runs in each turn, and removes the entries that may go (Batch.Compact in w.Log; truncated): those that the leader
-// has allowed, and whose effect no crash can take from the data store (R6). If there are none, it writes nothing.
+// truncateLog runs in each turn, and removes the entries that may go (Batch.Compact in w.Log; truncated). An entry may go if the leader
+// has allowed it, and its effect is durable in the data store (R6). If there are none, it writes nothing.
 //
-// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors are those of the log
-// (TermOf).
+// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors come from the log (TermOf).
 func (r *Replica) truncateLog(w *Work) error {
 	c := &r.compact
 	upTo := min(c.target, c.durable)

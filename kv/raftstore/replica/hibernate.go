@@ -114,7 +114,7 @@ func (r *Replica) CanFollow(m *Message) bool {
 
 // Wakes reports whether a message ends the hibernation of this peer. Every message does, unless it can have no effect (checkMessage
 // refuses it), or merely acknowledges the last messages of this leader in its term: a MsgHeartbeatResp, or a MsgAppResp without
-// Reject. Those always come, so no region would stay asleep.
+// Reject. These responses always come: if they woke the leader, no region would stay asleep.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil

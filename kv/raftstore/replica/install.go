@@ -124,7 +124,7 @@ func checkHeader(header *snapshot.Header) error {
 // data, so raft must apply nothing (PauseApply) until the installation, which starts in this turn (startPending, startInstall),
 // has ended. Proposals that the snapshot decides get their answers (snapshotAccepted).
 //
-// Errors are those of the encoding.
+// Errors come from the encoding.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil

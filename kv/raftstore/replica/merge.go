@@ -66,11 +66,11 @@ type merging struct {
 }
 
 // Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has
-// checked that this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. An error
-// is the answer, and nothing was proposed.
+// checked that this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. After an
+// error nothing was proposed, and the client gets that error.
 //
 // An impossible merge fails with the error of checkMerge. A possible one fails with BusyError unless every peer, learners included,
-// has this leader's whole log (raft.Status): after the merge, no leader is left to send it. Other errors are those of the proposal.
+// has this leader's whole log (raft.Status): after the merge, no leader is left to send it. Other errors come from the proposal.
 //
 // As for a split, readers must have no lease from the proposal on (r.split).
 func (r *Replica) Merge(id uint64, target *region.Region) error {
@@ -151,7 +151,7 @@ func (r *Replica) CheckMerging() error {
 //
 // Otherwise the source's peer (Config.Peer) is readyToMerge, but may never get PrepareMerge itself ([Replica.freeze]). Afterwards:
 //
-//   - a.region has the keys of both. Its Version is one more than those of the target and the frozen source, whichever is higher,
+//   - a.region has the keys of both. Its Version is one more than the target's or the frozen source's, whichever is higher,
 //     so it replaces both in every cache. No data is copied or deleted.
 //   - Its Merged is the target's list, the source's list and the source's id, cut to the last maxMerged. Copies of the regions
 //     share the old lists, which must not change.

@@ -8,7 +8,7 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds a Ready to the work of a turn, which may already hold that of other peers. When the work is carried out, every
+// persist adds a Ready to the work of a turn, which may already hold other peers' work. When the work is carried out, every
 // promise of the Ready must be on disk before its message leaves (buildMessages), at the cost of a sync only if some Ready of
 // the turn needs one.
 //

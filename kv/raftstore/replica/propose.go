@@ -16,9 +16,9 @@ import (
 // entry is applied. If Propose returns neither done nor an error, the request with this id waits for its entry
 // ([Replica.propose]), and the Work of a later turn answers it. The caller must not change the batch afterwards.
 //
-// An error is the answer, and promises that the write will never take effect: those of checkWrite and of propose, and
+// After an error the write never takes effect, and the client gets that error. It comes from checkWrite or propose, or is
 // engine.ErrTooLarge if the command can't be encoded. An empty batch that passes the checks needs no entry: done is true, and
-// that is the answer.
+// the write has succeeded.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
 		return err == nil, err

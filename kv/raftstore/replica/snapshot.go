@@ -81,7 +81,7 @@ func (t *OutgoingSnapshots) Release() {
 // open in cfg.Outgoing (OutgoingSnapshots.add), and Data is its id there: 8 bytes, big endian. No client data is read here.
 //
 // The error is raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no
-// complete data: it waits for its first snapshot, installs one, or was removed. Other errors are those of readState and the
+// complete data: it waits for its first snapshot, installs one, or was removed. Other errors come from readState and the
 // data store. No engine snapshot stays open after an error.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	tickets := r.cfg.Outgoing

@@ -39,9 +39,9 @@ type NewRegion struct {
 }
 
 // Split proposes to split the region at its present epoch, as a command.Split. The caller has checked that this peer leads. If
-// Split returns nil, the request with this id is answered when the split is applied here ([Replica.propose]). An error is the
-// answer, and nothing was proposed: ErrBadSplit if the split is impossible (checkSplit) or too large to encode, or an error of the
-// proposal.
+// Split returns nil, the request with this id is answered when the split is applied here ([Replica.propose]). After an error
+// nothing was proposed, and the client gets that error: ErrBadSplit if the split is impossible (checkSplit) or too large to encode,
+// or an error from the proposal.
 //
 // Other stores may apply the split first, and accept writes for the new regions. So readers must have no lease from the proposal
 // until the split is applied here: see splitPending.

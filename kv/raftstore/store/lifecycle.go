@@ -17,7 +17,7 @@ import (
 )
 
 // targetPeer returns the peer that handles a message, and creates it if necessary (replica.New, [Store.add]). It never brings back
-// a peer that was removed, which would vote a second time. Errors are those of checkAddress, checkRoom and the log, or a [refusal].
+// a peer that was removed, which would vote a second time. An error is a [refusal], or comes from checkAddress, checkRoom or the log.
 // The sender repeats a refused message.
 //
 // If the region has a peer here, that peer gets the message and checks the receiver's id itself, unless the message proves that the
@@ -147,7 +147,7 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs adds to w.Log the removal of the logs that no crash can need again: those of destroyed peers whose tombstones are durable.
+// gcLogs adds to w.Log the removal of the logs of destroyed peers whose tombstones are durable: no restart needs these logs again.
 // Every turn calls it. A slot whose log it removes is in the state logRemoved afterwards (state.go).
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {

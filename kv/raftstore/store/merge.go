@@ -61,7 +61,7 @@ func (s *Store) advanceMerges() {
 }
 
 // advanceMerge drives the merge for which p, the source, is frozen (Merging) to its end. Every store calls it after each turn of p,
-// and decides from what it knows of the target ([Store.peer], lastRegion). Errors are those of lastRegion.
+// and decides from what it knows of the target ([Store.peer], lastRegion). Errors come from lastRegion.
 //
 // A merge is committed as soon as the target's peer here has the epoch for which it was prepared (Replica.CommitMerge). That peer
 // may hibernate ([Store.wake]), and needs a turn for its proposal (enqueueReady).

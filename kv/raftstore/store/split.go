@@ -77,7 +77,7 @@ func (s *Store) addCreated(w *replica.Work) error {
 
 // createLog makes sure that a region which this turn's splits create has a log once the turn's write (Work.Log) is done, and that
 // the region's peer keeps every promise that it has made on this store. It returns the peer's term, which is 0 if it has none.
-// Errors are those of the log (Config.Log).
+// Errors come from the log (Config.Log).
 //
 // A new log starts at replica.InitialPosition, which is committed. It must be synced (Work.Durability), or a crash could leave the
 // region's record without it. The split itself gives the peer no term: with a term it might have promised a lease, and couldn't
@@ -122,7 +122,7 @@ func (s *Store) runCreated() {
 }
 
 // runPeer starts the peer of a region that the last turn has created. Its record and its log are written, so it starts as after a
-// restart (replica.Open with s.shared, [Store.add]). Errors are those of replica.Open.
+// restart (replica.Open with s.shared, [Store.add]). Errors come from replica.Open.
 //
 // Clients wait for the region, so it must get a leader without an election timeout: the peer campaigns if c.Campaign is set, and
 // handles the requests that were kept for it (keepEarlyVote; Replica.Step, with countRefusal for its error).

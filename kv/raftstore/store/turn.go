@@ -203,11 +203,11 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 }
 
 // effects turns the work of all regions into the effects that the driver carries out, one after the other. The store may crash
-// between any two, so their order is what keeps its promises: it is that of the fields of replica.Work, which say why. Views
+// between any two, so the order matters: it follows the fields of replica.Work, whose comments say why. Views
 // become Publish, messages Send ([Store.send]), the log one WriteLog, each batch of data a WriteData, and answers an Answer.
 // The effects of [Store.background] come last.
 //
-// An effect without content is left out; an empty log isn't written even if it is to be synced. Writes are counted
+// An effect without content is left out; an empty log isn't written even if the work asks for a sync. Writes are counted
 // (countLogWrite, stats.DataWrites).
 func (s *Store) effects(w *replica.Work) []Effect {
 	var list []Effect

@@ -336,7 +336,7 @@ func (c *client) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uin
 		})
 }
 
-// LockKeys implements percolator.Cluster. The transactions lock one key at a time. Some requests lack Force, as those of TiKV's client may.
+// LockKeys implements percolator.Cluster. The transactions lock one key at a time. Some requests lack Force, as with TiKV's client.
 func (c *client) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	if c.transaction.lockRequests++; c.transaction.lockRequests > 2*maxAttempts { // no detector finds deadlocks over several stores
 		return nil, context.DeadlineExceeded

@@ -119,7 +119,7 @@ type command struct {
 	run    func(engine.Snapshot, *region) (result any, _ *engine.Batch, _ error)
 	once   bool // the network doesn't repeat it: the client relies on knowing of all copies
 
-	lockKeys []txn.LockKey // of a request for pessimistic locks
+	lockKeys []txn.LockKey // only in a request for pessimistic locks
 }
 
 // request is a command on its way to a region.
@@ -226,7 +226,7 @@ func (s *simulation) execute(m *request, r *lockwait.Request, patient bool) (res
 	return result, false, err
 }
 
-// wait puts a command with this result into the table, if it is to wait. Error: lockwait.DeadlockError.
+// wait puts a command with this result into the table, if it must wait. Error: lockwait.DeadlockError.
 func (c command) wait(table *lockwait.Table, r *lockwait.Request, result any, err error) (waits bool, _ error) {
 	var locked *txn.KeyIsLockedError
 	switch result := result.(type) {

@@ -96,7 +96,7 @@ func TestGenerateOverwritesNothing(t *testing.T) {
 	assert.ErrorContains(t, err, "name a new directory")
 }
 
-// replace copies the files of from over those of to.
+// replace overwrites the files in to with the files in from.
 func replace(t *testing.T, to, from Files) {
 	t.Helper()
 	for target, source := range map[string]string{to.CAPath: from.CAPath, to.CertPath: from.CertPath, to.KeyPath: from.KeyPath} {

@@ -72,7 +72,7 @@ func connect(t testing.TB, db *sql.DB) *sql.Conn {
 // An answer is all that a client learns from a statement.
 type answer struct {
 	Rows     []string
-	Code     uint16   // of the error
+	Code     uint16   // the error's code
 	Warnings []string // their distinct codes; how often each occurs depends on the order of evaluation
 	message  string
 }

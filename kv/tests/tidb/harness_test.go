@@ -51,7 +51,7 @@ func shared(t testing.TB) *cluster {
 	return sharedCluster
 }
 
-// startCluster returns a cluster that ends with the test. flags are those of "kv sql".
+// startCluster returns a cluster that ends with the test. It passes flags to "kv sql".
 func startCluster(t testing.TB, flags string) *cluster {
 	c := launch(t, flags)
 	t.Cleanup(func() {

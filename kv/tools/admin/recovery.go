@@ -49,7 +49,7 @@ type RecoveryPlan struct {
 type Recovery struct {
 	Scheduler *scheduler.Client
 	TLS       *security.TLS     // nil: plain connections
-	Transport http.RoundTripper // nil: that of TLS
+	Transport http.RoundTripper // nil: TLS.Transport()
 	Out       io.Writer         // for the plan and the progress
 	// Confirm is called after the plan is shown, and before anything changes. Its error ends the recovery.
 	Confirm func() error
@@ -244,7 +244,7 @@ func (r Recovery) show(plan recovery.Plan) {
 	}
 }
 
-// finish makes all stores save a plan, and only then apply it. It skips those that have resumed, or were removed.
+// finish makes all stores save a plan, and only then apply it. It skips stores that have resumed, or were removed.
 func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {

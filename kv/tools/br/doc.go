@@ -1,4 +1,4 @@
-// Package br backs up a running cluster to a directory, and restores the directory into an empty cluster. The name is that of
+// Package br backs up a running cluster to a directory, and restores the directory into an empty cluster. It is named after
 // TiDB's tool. doc/recovery.md is the guide.
 //
 //	          scans, several ranges at once              transactions and raw writes, several files at once

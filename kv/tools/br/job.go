@@ -35,14 +35,14 @@ const (
 // Job is a backup or a restore.
 type Job struct {
 	Client      *client.Client
-	TLS         *security.TLS // of the client; nil: plain connections
+	TLS         *security.TLS // the client's TLS; nil: plain connections
 	Dir         string
 	Concurrency int       // 0: DefaultConcurrency
-	FileBytes   uint64    // of keys and values, after which a backup begins another file; 0: 32 MiB
+	FileBytes   uint64    // a backup begins another file after this many bytes of keys and values; 0: 32 MiB
 	Out         io.Writer // for the progress
 }
 
-// Kind is a key space: that of transactions, or a column family of raw pairs.
+// Kind is a key space: the transactional keys, or a column family of raw pairs.
 type Kind string
 
 // The kinds.
@@ -66,7 +66,7 @@ func (j Job) raw(kind Kind) client.Raw {
 	return j.Client.Raw().CF(strings.TrimPrefix(string(kind), "raw-"))
 }
 
-// scan yields pairs of a kind. Those of transactions are read at ts.
+// scan yields pairs of a kind. It reads transactional pairs at ts.
 func (j Job) scan(ctx context.Context, kind Kind, ts uint64, opts client.ScanOptions) iter.Seq2[client.Pair, error] {
 	if kind == Txn {
 		return j.Client.IterateAt(ctx, ts, opts)

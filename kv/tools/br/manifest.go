@@ -62,7 +62,7 @@ func (m *Manifest) save(dir string) error {
 	return atomicfile.Write(vfs.Default, filepath.Join(dir, manifestName), sealed)
 }
 
-// loadManifest reads the manifest. Errors: fs.ErrNotExist, backup.ErrDamaged, those of the disk.
+// loadManifest reads the manifest. Errors: fs.ErrNotExist, backup.ErrDamaged, or an I/O error.
 func loadManifest(dir string) (*Manifest, error) {
 	path := filepath.Join(dir, manifestName)
 	data, err := os.ReadFile(path)
@@ -84,8 +84,8 @@ func loadManifest(dir string) (*Manifest, error) {
 	return m, nil
 }
 
-// read calls visit for each pair of a data file, and returns what the file turns out to be. Errors: that of visit, fs.ErrNotExist,
-// backup.ErrDamaged, those of the disk.
+// read calls visit for each pair of a data file, and returns a description of what it has read. Errors: fs.ErrNotExist,
+// backup.ErrDamaged, an I/O error, or the error from visit.
 func (f File) read(dir string, visit func(backup.Pair) error) (File, error) {
 	found := File{Name: f.Name, Kind: f.Kind}
 	if !filepath.IsLocal(f.Name) {

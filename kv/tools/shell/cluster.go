@@ -185,7 +185,7 @@ func stateName(s scheduler.Store, health scheduler.Health) string {
 		kinds = []string{"offline"}
 	}
 	for _, p := range health {
-		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) { // a store's own problem explains those of its replicas
+		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) { // a store's own problem explains its replicas' problems
 			kinds = append(kinds, p.Kind)
 		}
 	}

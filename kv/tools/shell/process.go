@@ -111,7 +111,7 @@ func processCommands(p Processes) []command {
 // healthLimit bounds a request for the view of health. The scheduler is down if a standalone store was killed.
 const healthLimit = time.Second
 
-// HealthOf returns the view of health that ask returns soon, or else the problem that there is none.
+// HealthOf returns the view of health from ask. If ask fails or takes too long, the result is a problem that says so.
 func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
 	ctx, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()

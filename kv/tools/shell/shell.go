@@ -60,7 +60,7 @@ type Regions interface {
 
 // Language is another language, such as SQL, that gets each line before the shell does.
 type Language interface {
-	// RunLine runs a line, or returns the command that the shell is to run.
+	// RunLine runs a line, or returns the command that the shell must run.
 	RunLine(ctx context.Context, line string) (command string, err error)
 	// Prompt returns the text before the cursor.
 	Prompt() string

@@ -119,7 +119,7 @@ func (p *Prompt) session() *session {
 	return p.sessions[p.current]
 }
 
-// start starts a statement in the current session, after the one that runs there. The error is that of the earlier one.
+// start starts a statement in the current session, after the one that runs there. It returns the earlier statement's error.
 func (p *Prompt) start(ctx context.Context, s statement) error {
 	err := p.session().wait(ctx, p.out)
 	if ctx.Err() == nil {

@@ -24,7 +24,7 @@ var changesRows = regexp.MustCompile(`(?i)^(insert|replace|update|delete)\b`)
 type session struct {
 	db   *sql.DB
 	conn *sql.Conn     // nil before the first statement, and after the connection has broken
-	id   atomic.Uint64 // of the connection
+	id   atomic.Uint64 // the connection's id
 
 	running chan outcome // nil if no statement was started
 	abandon context.CancelFunc

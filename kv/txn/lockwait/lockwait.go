@@ -11,8 +11,8 @@ import (
 
 // Wait is a request that waits for a lock.
 type Wait struct {
-	ID       uint64 // of the request
-	StartTS  uint64 // of its transaction
+	ID       uint64 // identifies the request
+	StartTS  uint64 // identifies its transaction
 	Key      []byte
 	LockedBy uint64 // the transaction that has the lock, or that is about to take it
 	Tag      []byte // from the client, for reports
@@ -45,7 +45,7 @@ type Queue struct {
 // line is the requests that wait for one key.
 type line struct {
 	waiting []Wait // the oldest transaction first
-	holder  uint64 // the transaction that has the lock; if the key is free, that of the first request
+	holder  uint64 // the transaction that has the lock; if the key is free, the first request's transaction
 	free    bool   // the lock is released, and the first request was woken
 }
 
@@ -55,7 +55,7 @@ func New() *Queue {
 }
 
 // Add puts a request with a new ID into the queue, where it stays until Remove. w.LockedBy is another transaction, and the key's
-// holder from now on, even if Add fails. If that is a new holder, a reservation ends. Otherwise it stays, and w is of a younger
+// holder from now on, even if Add fails. If that is a new holder, a reservation ends. Otherwise it stays, and w belongs to a younger
 // transaction: an older one wouldn't wait.
 //
 // If the holder waits for w's transaction, directly or through others, none of them could ever go on. Then the request is not
@@ -109,7 +109,7 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 }
 
 // Released reports that the lock of a key is free, and returns the request to wake, if there is one for the key. So that no
-// transaction starves, it is that of the oldest one; the lowest ID breaks a tie. The request stays in the queue, and the key is
+// transaction starves, it picks the oldest transaction's request; the lowest ID breaks a tie. The request stays in the queue, and the key is
 // reserved for its transaction, which is the holder now.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]

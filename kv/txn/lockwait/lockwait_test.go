@@ -1,4 +1,4 @@
-// The tests of Queue are those of the stage that builds it: see labs/tests.
+// The stage that builds Queue has its tests: see labs/tests.
 
 package lockwait
 

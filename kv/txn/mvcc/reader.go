@@ -40,8 +40,8 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 }
 
 // Newest returns the newest write record of a key at or below ts (decodeVersion), of any kind, rollbacks included. Its cost doesn't
-// depend on the number of versions. All reads share one iterator: see [Reader.iterator]. Errors: those of the snapshot,
-// engine.ErrCorrupt.
+// depend on the number of versions. All reads share one iterator: see [Reader.iterator]. Errors: engine.ErrCorrupt,
+// or an error from the snapshot.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -55,7 +55,7 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 }
 
 // Change returns the newest put or delete of a key at or below ts. A contended key has thousands of lock and rollback records, so
-// the read must not visit those that it can skip ([Version.before]). Errors: those of the snapshot, engine.ErrCorrupt.
+// the read must not visit records that it can skip ([Version.before]). Errors: engine.ErrCorrupt, or an error from the snapshot.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -134,7 +134,7 @@ const (
 
 // Outcome returns how the transaction with this start timestamp ended on a key, and for Committed the commit timestamp. It looks at
 // write records only: a transaction whose outcome is Unknown may have a lock on the key. A rollback may share its record with
-// another transaction's commit (Write.OverlappedRollback). Errors: those of the snapshot, engine.ErrCorrupt.
+// another transaction's commit (Write.OverlappedRollback). Errors: engine.ErrCorrupt, or an error from the snapshot.
 //
 // Most transactions end soon after they begin, and may ask much later. So records that are older than startTS, or newer than the
 // transaction's own record, must cost no moves of the iterator.

@@ -205,8 +205,8 @@ type nameTable struct {
 	bases    map[string]bool            // of files, without directory
 	packages map[string]map[string]bool // by package: its top-level names
 	members  map[string]map[string]bool // by type: its methods and fields
-	all      map[string]bool            // of declarations, methods and fields, without package and type
-	absent   map[string]bool            // like all, of the helpers
+	all      map[string]bool            // the names of declarations, methods and fields, without package and type
+	absent   map[string]bool            // like all, but only the helpers
 	foreign  map[string]bool            // of imported packages outside the module: badger, context
 }
 

@@ -78,7 +78,7 @@ type prover struct {
 	// Caches: the starters of two stages have most files in common.
 	stubs  map[string]overlay.Files // by stage
 	tokens map[string][]byte        // by content
-	names  *nameTable               // of the starter of the whole course
+	names  *nameTable               // the names in the starter of the whole course
 }
 
 // Run checks the stages and returns the problems. An error means that a check could not run, for example without a go

@@ -61,7 +61,7 @@ func keys(d ast.Decl) (names []string) {
 	return names
 }
 
-// takenNames returns the names that a package can't declare again: those of its declarations, methods, fields and imports. The value
+// takenNames returns the names that a package can't declare again, because its declarations, methods, fields or imports use them. The value
 // says whether the name is a type's.
 func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	taken := map[string]bool{}

@@ -227,7 +227,7 @@ func mentions(contract string, n ast.Node, name string) bool {
 
 // inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
 func (p *pkg) inspectGiven(root ast.Node, visit func(ast.Node)) {
-	var body ast.Node // of the entry point that is being visited
+	var body ast.Node // the body of the entry point that is being visited
 	ast.Inspect(root, func(n ast.Node) bool {
 		if n == nil || n == body || p.absent[n] != nil {
 			return false

@@ -37,7 +37,7 @@ func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, erro
 
 // Declaration is a function, a type, or a group of constants or variables in the files of a stage.
 type Declaration struct {
-	course.Function // of a group: its first name
+	course.Function // a group goes by its first name
 	Role            Role
 	IsFunction      bool
 	Doc             string // the doc comment of a function

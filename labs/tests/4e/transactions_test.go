@@ -30,7 +30,7 @@ type counters struct {
 type increment struct {
 	lockwait.Request
 	wants       []string
-	mutations   []txn.Mutation // of the keys that it has locked
+	mutations   []txn.Mutation // one for each key that it has locked
 	forUpdateTS uint64
 	asleep      bool
 }

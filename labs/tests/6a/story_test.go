@@ -15,7 +15,7 @@ import (
 type event struct {
 	node  int // 0: text is a sentence
 	verb  string
-	from  int // of a message that the node receives
+	from  int // the sender of a message that the node receives
 	text  string
 	noted bool // the story has it, and not only the file
 }

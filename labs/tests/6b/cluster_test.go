@@ -115,7 +115,7 @@ type client struct {
 	txn     percolator.Transaction
 
 	quiet      bool  // the story leaves its requests out
-	fault      fault // of the next request
+	fault      fault // what happens to the next request
 	outage     int   // so many further requests for the same key have the same fault
 	faultyKey  string
 	calls      int

@@ -30,10 +30,10 @@ type Cluster interface {
 
 	// Send has Execute run a request on the store of a key, and returns the reply. Any two keys may be on different stores, and
 	// keys may share one. An error says only that there is no reply: the request may have been executed. With or without an error,
-	// a copy of the request may be executed at any later time, and the reply may be that of a second copy.
+	// a copy of the request may be executed at any later time, and the reply may come from a second copy.
 	Send(key string, request []byte) (reply []byte, err error)
 
-	// Wait gives other transactions time. After an error, the caller's patience is over, and the call that waits must fail.
+	// Wait gives other transactions time. An error means that the caller has waited long enough: the call that waits must fail.
 	Wait() error
 }
 

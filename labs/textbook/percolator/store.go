@@ -46,9 +46,9 @@ type command struct {
 	Op       string
 	Key      string
 	StartTS  uint64
-	Primary  string  `json:",omitzero"` // of a prewrite
-	Value    *string `json:",omitzero"` // of a prewrite; nil deletes
-	CommitTS uint64  `json:",omitzero"` // of a commit
+	Primary  string  `json:",omitzero"` // only in a prewrite
+	Value    *string `json:",omitzero"` // only in a prewrite; nil deletes
+	CommitTS uint64  `json:",omitzero"` // only in a commit
 }
 
 const (
@@ -60,8 +60,8 @@ const (
 
 // result is a reply. At most one field is set.
 type result struct {
-	Lock     *lock   `json:",omitzero"` // of another transaction, which is in the way of a get or a prewrite
-	Value    *string `json:",omitzero"` // of a get
+	Lock     *lock   `json:",omitzero"` // another transaction's lock, which blocks a get or a prewrite
+	Value    *string `json:",omitzero"` // the value that a get has found
 	Aborted  bool    `json:",omitzero"` // a prewrite or a commit is refused for good
 	CommitTS uint64  `json:",omitzero"` // a rollback is refused, because the transaction has committed
 }
@@ -83,7 +83,7 @@ type (
 	}
 )
 
-// versionKey sorts the versions of a key together, the newest first. The length keeps those of a longer key from falling in between.
+// versionKey sorts the versions of a key together, the newest first. The length keeps a longer key's versions from falling in between.
 func versionKey(key string, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(binary.AppendUvarint(nil, uint64(len(key))), key...), ^ts)
 }

@@ -6,7 +6,7 @@ import "math/rand/v2"
 
 // Config is all that a node knows when it starts.
 type Config struct {
-	ID    int        // of this node, from 1 to Size
+	ID    int        // identifies this node, from 1 to Size
 	Size  int        // the number of nodes, at least 1; it never changes
 	Saved []byte     // the argument of the last Host.Save before a crash; empty at the first start
 	Rand  *rand.Rand // the only source of randomness

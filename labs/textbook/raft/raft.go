@@ -1,4 +1,4 @@
-// The algorithm: elections, replication, snapshots. Sections and figures are those of the extended Raft paper.
+// The algorithm: elections, replication, snapshots. Sections and figures refer to the extended Raft paper.
 
 package raft
 
@@ -35,8 +35,8 @@ type node struct {
 	commit, applied int // the last index that is known to be committed, and the last that the state machine has
 	timer           int // ticks until the next election or, on the leader, the next heartbeat
 
-	votes       map[int]bool // of a candidate: the nodes that have voted for it in this term
-	next, match []int        // of a leader, by node: the first index to send, and the last that is known to be replicated
+	votes       map[int]bool // on a candidate: the nodes that have voted for it in this term
+	next, match []int        // on a leader, by node: the first index to send, and the last that is known to be replicated
 }
 
 // durable is what survives a crash. It is saved before any message that depends on it is sent (figure 2).

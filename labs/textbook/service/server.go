@@ -54,7 +54,7 @@ type command struct {
 	Key, Value string
 }
 
-// Serve runs server number id of a group, whose addresses are those of servers 1, 2, and so on. It keeps its state in a file in dir.
+// Serve runs server number id of a group; addrs lists servers 1, 2, and so on. It keeps its state in a file in dir.
 // It returns only with an error, and then the process must end.
 func Serve(id int, addrs []string, dir string) error {
 	if id < 1 || id > len(addrs) {

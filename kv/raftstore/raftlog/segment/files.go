@@ -43,7 +43,7 @@ type files struct {
 	fileSize int
 	unused   []byte            // memory for a later block
 	empty    [headerBytes]byte // memory for confirm
-	failure  error             // of a write or a sync; it is final
+	failure  error             // the error of a failed write or sync; it is final
 
 	blockMu sync.Mutex // guards all below; lock syncMu first
 	block   []byte     // the next block, or empty
