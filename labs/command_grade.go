@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,7 +136,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	}
 	progress.Finish(r)
 	r.Notices = append(r.Notices, notices...)
-	return r, firstError(report.Summary(w, r), job.flags.writeReports(r))
+	return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
 }
 
 // stageFiles reads the files of all stages from the course and from the tree at root.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -145,7 +146,7 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 			continue
 		}
 		h.Stage, h.Test, h.Mistake = h.stage.ID, failed.Test, hashOf(e)
-		if err := firstError(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h), h.scratch.Commit(ctx)); err != nil {
+		if err := cmp.Or(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h), h.scratch.Commit(ctx)); err != nil {
 			return err
 		}
 		h.printRun(out, failed)
@@ -182,7 +183,7 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 	}
 	tests, buildErr, err := grade.Build(ctx, opts, h.stage)
 	if err != nil || ctx.Err() != nil {
-		return nil, firstError(ctx.Err(), err)
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	if buildErr != "" {
 		return nil, fmt.Errorf("the code in %s does not compile:\n%s", workspace.ScratchDir, buildErr)
@@ -192,7 +193,7 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 		switch result := tests.Run(ctx, t); result.Outcome {
 		case grade.Passed:
 		case grade.NotRun:
-			return nil, firstError(ctx.Err(), errors.New(result.Message))
+			return nil, cmp.Or(ctx.Err(), errors.New(result.Message))
 		default:
 			return &result, nil
 		}
@@ -247,7 +248,7 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	mistakes, err := mutant.Huntable(reference, h.stage)
 	i := slices.IndexFunc(mistakes, func(e mutant.Entry) bool { return hashOf(e) == h.Mistake })
 	if i < 0 {
-		return firstError(err, fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile))
+		return cmp.Or(err, fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile))
 	}
 	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -59,7 +60,7 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 			run.killers.write(here.Root)
 			err = mutant.Table(cmd.OutOrStdout(), results)
 			if jsonFile != "" {
-				err = firstError(err, writeCorpusJSON(jsonFile, kind, results))
+				err = cmp.Or(err, writeCorpusJSON(jsonFile, kind, results))
 			}
 			if err == nil && !mutant.Good(results) {
 				err = errSilent
@@ -183,7 +184,7 @@ func writeCorpusJSON(file string, kind mutant.Kind, results []mutant.Result) err
 	if err != nil {
 		return fmt.Errorf("write the results: %w", err)
 	}
-	return firstError(mutant.JSON(out, kind, results), out.Close())
+	return cmp.Or(mutant.JSON(out, kind, results), out.Close())
 }
 
 // killers records which test killed each mutant, so that this test runs first next time. Errors are ignored.

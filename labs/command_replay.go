@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +81,7 @@ func listRuns(w io.Writer, root string) error {
 		for _, name := range names {
 			info, err := os.Stat(name)
 			rel, relErr := filepath.Rel(root, name)
-			if firstError(err, relErr) == nil {
+			if cmp.Or(err, relErr) == nil {
 				all = append(all, file{rel, info.ModTime()})
 			}
 		}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -175,7 +176,7 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 		},
 		Failed: func(failure soak.Failure) {
 			file, err := storeFailure(here.Root, s, failure)
-			keepErr = firstError(keepErr, err)
+			keepErr = cmp.Or(keepErr, err)
 			screen.failure(failure, file)
 		},
 		Progress: screen.progress,

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -105,16 +106,7 @@ func writeReport(file string, r *grade.Report, write func(io.Writer, *grade.Repo
 	if err != nil {
 		return err
 	}
-	return firstError(write(out, r), out.Close())
-}
-
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(write(out, r), out.Close())
 }
 
 // treeAndStages returns the tree around the working directory, and the stages that the words select.
@@ -185,11 +177,11 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	}
 	progress.Finish(r)
 	if len(opts.Args) > 0 { // runs with other seeds than the test's own are not recorded
-		return r, firstError(report.Summary(w, r), f.writeReports(r))
+		return r, cmp.Or(report.Summary(w, r), f.writeReports(r))
 	}
 	removeOutputs(root, r)
 	last.Add(r, sources, time.Now())
-	return r, firstError(report.Summary(w, r), last.Write(root), f.writeReports(r))
+	return r, cmp.Or(report.Summary(w, r), last.Write(root), f.writeReports(r))
 }
 
 // ownCode returns a [grade.Options.Fallback] for a tree without stubs that panic, or nil. Such a tree may declare different types

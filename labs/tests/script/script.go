@@ -7,6 +7,7 @@
 package script
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -29,13 +30,6 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 		command, want = strings.Join(strings.Fields(command), " "), strings.TrimSpace(want)
 		h.Logf("%s", command)
 		got := s.Do(command)
-		h.Check(got == want, orNothing(want), "%s", orNothing(got))
+		h.Check(got == want, cmp.Or(want, "nothing"), "%s", cmp.Or(got, "nothing"))
 	}
-}
-
-func orNothing(text string) string {
-	if text == "" {
-		return "nothing"
-	}
-	return text
 }

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -30,7 +31,7 @@ type Server struct {
 func Start(ctx context.Context, p Programs, o Options) (*Server, error) {
 	arguments := []string{
 		"serve", "--data-dir", o.Dir,
-		"--addr", orAny(o.Store), "--scheduler-addr", orAny(o.Scheduler), "--status-addr", orAny(o.Status),
+		"--addr", cmp.Or(o.Store, anyPort), "--scheduler-addr", cmp.Or(o.Scheduler, anyPort), "--status-addr", cmp.Or(o.Status, anyPort),
 	}
 	if o.Engine != "" {
 		arguments = append(arguments, "--engine", o.Engine)
@@ -49,10 +50,3 @@ func Start(ctx context.Context, p Programs, o Options) (*Server, error) {
 
 // Close kills the server if it runs.
 func (s *Server) Close() { s.Kill() }
-
-func orAny(address string) string {
-	if address == "" {
-		return anyPort
-	}
-	return address
-}
