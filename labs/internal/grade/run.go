@@ -47,12 +47,11 @@ type Options struct {
 	Env         []string                // added to the environment of go build and of the tests
 	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain secrets. If CanConfine, it also hides
 	// other processes, and all files but the test's own.
-	Untrusted   bool
-	Args        []string                        // added to the arguments of each test's process, for example -seed=7
-	TraceDir    string                          // directory in the tree for traces of failed runs; "": none
-	Replay      func(stage, test string) string // returns a command that runs the test again; nil: go run ./labs test
-	Observe     func(Event)                     // is called with progress, one call at a time; may be nil
-	StopAtFirst bool                            // stop at the first test that does not pass
+	Untrusted bool
+	Args      []string                        // added to the arguments of each test's process, for example -seed=7
+	TraceDir  string                          // directory in the tree for traces of failed runs; "": none
+	Replay    func(stage, test string) string // returns a command that runs the test again; nil: go run ./labs test
+	Observe   func(Event)                     // is called with progress, one call at a time; may be nil
 }
 
 // Event is a step of a run. One of the fields after Stage is set.
@@ -285,9 +284,6 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	}
 	s.results[index] = result
 	r.observe(Event{Stage: s.ID, Done: &result})
-	if r.opts.StopAtFirst && result.Outcome != Passed {
-		r.stop()
-	}
 }
 
 func order(first bool) int {

@@ -217,7 +217,7 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 		p.rate = float64(span.Seeds) / took.Seconds()
 		r.result.Done += span.Seeds
 	case grade.NotImplemented, grade.NotBuilt, grade.NeverBegan, grade.NotRun:
-		r.fail(p, Failure{Test: p.test, Result: result})
+		r.fail(Failure{Test: p.test, Result: result})
 		p.giveUp(&r.result)
 	default:
 		r.failed(p, span, result)
@@ -258,7 +258,7 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	delete(p.suspects, seed)
 	p.failures++
 	r.result.Done++
-	r.fail(p, Failure{Test: p.test, Seed: seed, Result: result})
+	r.fail(Failure{Test: p.test, Seed: seed, Result: result})
 	if p.failures >= r.opts.MaxFailures && (p.hasWork() || p.running > 0) {
 		p.giveUp(&r.result)
 	}
@@ -293,7 +293,7 @@ func (r *run) reportSuspects() {
 	}
 }
 
-func (r *run) fail(p *progress, f Failure) {
+func (r *run) fail(f Failure) {
 	r.result.Failures++
 	if r.opts.Failed != nil {
 		r.opts.Failed(f)
