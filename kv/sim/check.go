@@ -101,7 +101,6 @@ func (r *replicaState) checkWriteAnswer(a *attempt, err error) {
 	case err == nil && (w.at.region != r.id || !r.hasApplied(w.at.index)):
 		r.fail("acknowledged-applied", "acknowledges %s, but has not applied it", c.describeCall(a))
 	case err == nil:
-		w.acknowledged = true
 		r.model().acked = max(r.model().acked, w.at.index)
 		r.model().checkLeases()
 	case errors.As(err, &undetermined):

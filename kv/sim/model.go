@@ -71,9 +71,8 @@ type position struct{ region, index uint64 }
 
 // writeState is the outcome of a write.
 type writeState struct {
-	at           position // where it was applied, or zero
-	acknowledged bool
-	refused      bool // the client was told that it will never take effect
+	at      position // where it was applied, or zero
+	refused bool     // the client was told that it will never take effect
 }
 
 // newModel returns the model of a cluster with regions in key order.

@@ -93,7 +93,6 @@ type Result struct {
 // Counts are totals of all stores.
 type Counts struct {
 	Writes, Reads int // that succeeded
-	LeaseReads    int // of Reads, those that did not go through the store's loop
 	Unknown       int // writes with an unknown outcome
 	Messages      int // between stores
 	Entries       int // in these messages
@@ -101,17 +100,6 @@ type Counts struct {
 	LogSyncs      int
 	DataWrites    int
 	DataSyncs     int
-	Turns         int
-}
-
-// Covered returns how often a coverage point was reached.
-func (r *Result) Covered(name string) int {
-	for _, p := range r.Coverage {
-		if p.Name == name {
-			return p.Count
-		}
-	}
-	return 0
 }
 
 const (

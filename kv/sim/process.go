@@ -328,7 +328,6 @@ func (p *process) turn() {
 			return
 		}
 		p.busy = true
-		p.c.counts.Turns++
 		p.c.stepsAtOnce++
 		p.c.checkTimePasses()
 		p.executeEffects()

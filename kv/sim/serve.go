@@ -167,7 +167,6 @@ func (p *process) leaseRead(a *attempt) {
 	}
 	delete(p.waiting, a.id)
 	p.c.cover("lease read")
-	p.c.counts.LeaseReads++
 	a.term = a.leaseView.Term
 	p.checkFresh(a)
 	p.afterRead(a, p.serve(snap, a))

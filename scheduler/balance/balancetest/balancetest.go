@@ -40,7 +40,6 @@ type Simulation struct {
 	Random   *rand.Rand
 	View     *cluster.Cluster
 	Balancer *balance.Balancer
-	opts     balance.Options
 	Now      int64
 	reported int64 // when the stores sent their last heartbeat
 	lastID   uint64
@@ -60,7 +59,7 @@ type placement struct{ region, store uint64 }
 // New returns a cluster without regions. Each store has a location.
 func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simulation {
 	s := &Simulation{
-		Test: t, Random: rand.New(rand.NewPCG(seed, 0)), opts: opts, Now: time.Hour.Milliseconds(),
+		Test: t, Random: rand.New(rand.NewPCG(seed, 0)), Now: time.Hour.Milliseconds(),
 		capacity: map[uint64]uint64{}, Dead: map[uint64]bool{}, caughtUp: map[uint64]int64{}, left: map[placement]bool{},
 	}
 	view, err := cluster.New(cluster.Meta{ClusterID: 1, Bootstrapped: true}, nil)
