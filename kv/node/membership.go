@@ -146,9 +146,7 @@ func (m *membership) awaitScheduler(ctx context.Context) (clusterID uint64, err 
 			logged = time.Now()
 			m.log.Info("waiting for the scheduler", "err", err)
 		}
-		select {
-		case <-time.After(schedulerPause):
-		case <-ctx.Done():
+		if !every(ctx, schedulerPause) {
 			return 0, err
 		}
 	}

@@ -81,12 +81,7 @@ func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
 func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, minQPS uint64) {
 	warnings := &repeatedWarning{log: s.membership.log}
 	sampling := map[uint64]func() []raftstore.Access{}
-	for begun := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(length):
-		}
+	for begun := time.Now(); every(ctx, length); {
 		views, now := s.Views(), time.Now()
 		busy := s.endWindows(views, now.Sub(begun)).busy(minQPS)
 		begun = now

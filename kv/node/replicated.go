@@ -204,10 +204,8 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 		if more > maxLeadersLogged {
 			n.cfg.Logger.Info("the leaders of more regions changed", "regions", more-maxLeadersLogged)
 		}
-		select {
-		case <-ctx.Done():
+		if !every(ctx, logPause) {
 			return
-		case <-time.After(logPause):
 		}
 		select {
 		case <-ctx.Done():
