@@ -69,16 +69,6 @@ type CoveragePoint struct {
 	Count int
 }
 
-// Covered returns how often a coverage point was reached.
-func (r *Result) Covered(what string) int {
-	for _, s := range r.Coverage {
-		if s.Name == what {
-			return s.Count
-		}
-	}
-	return 0
-}
-
 // Cluster is a running simulation.
 type Cluster struct {
 	opts  Options

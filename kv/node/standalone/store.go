@@ -89,9 +89,6 @@ type ClusterError struct {
 	Requested, Actual uint64
 }
 
-// OtherCluster returns the id of the requested cluster.
-func (e *ClusterError) OtherCluster() uint64 { return e.Requested }
-
 func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
 }

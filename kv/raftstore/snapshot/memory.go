@@ -3,7 +3,6 @@
 package snapshot
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -60,31 +59,6 @@ func (m *Memory) Used() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.used()
-}
-
-// FlipBit flips one random bit of the committed files and reports whether there was one.
-func (m *Memory) FlipBit() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var total int64
-	for _, data := range m.complete {
-		total += int64(len(data))
-	}
-	if total == 0 {
-		return false
-	}
-	at, bit := m.rng.Int64N(total), byte(1)<<m.rng.IntN(8)
-	for _, name := range slices.Sorted(maps.Keys(m.complete)) {
-		data := m.complete[name]
-		if at < int64(len(data)) {
-			data = bytes.Clone(data)
-			data[at] ^= bit
-			m.complete[name] = data
-			return true
-		}
-		at -= int64(len(data))
-	}
-	return false
 }
 
 // Create implements Storage.

@@ -75,9 +75,6 @@ type ClusterError struct {
 	Requested, Actual uint64
 }
 
-// OtherCluster returns the cluster that the request was for.
-func (e *ClusterError) OtherCluster() uint64 { return e.Requested }
-
 func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
 }
