@@ -48,7 +48,8 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 
 // CollectGarbage returns the batch that removes what no reader at or above safePoint sees: of each key, all versions below the
 // newest one at or below safePoint, that version as well if it is a delete, and all lock and rollback records at or below
-// safePoint. Every lock of a transaction that began at or below safePoint must have been resolved before: see ScanLocks.
+// safePoint. Only a put directly below an imported put stays: see FindDuplicates. Every lock of a transaction that began at or
+// below safePoint must have been resolved before: see ScanLocks.
 // A batch that removes something also raises the safe point of each store that applies it: see Timestamps.Run.
 //
 // more says that the batch would have been too large: write it, and call CollectGarbage again. Reads between two batches return
@@ -111,7 +112,8 @@ func (g *garbage) next(v mvcc.Version) bool {
 		return false
 	}
 	isGarbage := g.covered || v.Kind != mvcc.KindPut
-	if v.Kind == mvcc.KindPut || v.Kind == mvcc.KindDelete {
+	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end of a long import.
+	if imported := v.StartTS == v.CommitTS; v.Kind == mvcc.KindPut && !imported || v.Kind == mvcc.KindDelete {
 		g.covered = true
 	}
 	g.found = g.found || isGarbage
