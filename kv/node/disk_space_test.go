@@ -46,7 +46,7 @@ func TestSnapshotsLeaveDiskSpaceForTheStore(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sent, counter := uint64(0), &chunkCounter{}
-			guard := diskSpaceGuard{counter, func() (uint64, uint64) { return c.capacity, c.available - min(c.available, sent) }}
+			guard := diskSpaceGuard{counter, func() error { return checkReserve(c.capacity, c.available-min(c.available, sent)) }}
 			err := guard.ReceiveSnapshot(t.Context(), 1, func() (snapshot.Chunk, error) {
 				if sent == 10 {
 					return nil, io.EOF

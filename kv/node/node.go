@@ -30,6 +30,7 @@ import (
 	"tinykv/kv/server"
 	"tinykv/kv/sys/listener"
 	"tinykv/kv/txn/deadlock"
+	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/scheduler/client"
 )
@@ -285,6 +286,21 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 	return db, nil
 }
 
+// warnWithoutDetector returns a detect that warns when it fails: until it works again, deadlocks across stores end by timeouts.
+func (n *Node) warnWithoutDetector(detect func(context.Context, lockwait.Wait) error) func(context.Context, lockwait.Wait) error {
+	var mu sync.Mutex // guards warnings
+	warnings := &repeatedWarning{log: n.cfg.Logger}
+	return func(ctx context.Context, w lockwait.Wait) error {
+		err := detect(ctx, w)
+		if !errors.As(err, new(*lockwait.DeadlockError)) {
+			mu.Lock()
+			defer mu.Unlock()
+			warnings.warn(ctx, "cannot reach the deadlock detector", err)
+		}
+		return err
+	}
+}
+
 // serve answers clients, other stores, and the status page.
 func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
@@ -292,13 +308,13 @@ func (n *Node) serve(s storage, p ports) {
 	n.watchHealth(s, metrics)
 	options := server.Options{
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
-		ImportDir: n.cfg.DataDir,
-		StoreID:   n.membership.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
+		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return checkReserve(n.cfg.system.diskSpace(n.cfg.DataDir)) },
+		StoreID: n.membership.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
 	}
 	if !n.cfg.standalone() {
 		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.dialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
-		options.Deadlock = deadlocks.Detect
+		options.Deadlock = n.warnWithoutDetector(deadlocks.Detect)
 		others := &otherStores{scheduler: n.membership.scheduler, dial: n.cfg.dialOptions()}
 		n.onClose(others.close)
 		options.Connect = others.connect

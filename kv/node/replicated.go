@@ -99,7 +99,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
 				Removed: n.membership.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
-			}, diskSpaceGuard{r, func() (uint64, uint64) { return n.cfg.system.diskSpace(n.dir.Snapshots()) }})
+			}, diskSpaceGuard{r, func() error { return checkReserve(n.cfg.system.diskSpace(n.dir.Snapshots())) }})
 			return s.transport
 		},
 	})

@@ -25,6 +25,9 @@ import (
 // exportPairs is how many pairs a backup reads at a time, unless they are too large for that.
 const exportPairs = 1024
 
+// brErrorLimit is how many errors of one store BR tolerates in a round (RunLoop in its package backup).
+const brErrorLimit = 10
+
 var errRateLimit = errors.New("rate limits are not supported: leave out --ratelimit")
 
 // backupService serves brpb.Backup.
@@ -45,7 +48,7 @@ func (s *Server) ledRegions() []*kvrpcpb.Context {
 func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreamingServer[brpb.BackupResponse]) error {
 	dir, err := backupDir(req.GetStorageBackend())
 	if err := cmp.Or(err, checkBackup(req)); err != nil {
-		return stream.Send(&brpb.BackupResponse{Error: &brpb.Error{Msg: err.Error()}})
+		return b.fail(stream, &brpb.Error{Msg: err.Error()})
 	}
 	wanted := req.GetSubRanges()
 	if len(wanted) == 0 {
@@ -62,9 +65,25 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 			if keys.IsEmpty() {
 				continue
 			}
-			if err := stream.Send(b.save(stream.Context(), rc, keys, req.GetEndVersion(), dir)); err != nil {
+			res := b.save(stream.Context(), rc, keys, req.GetEndVersion(), dir)
+			if res.Error != nil && res.Error.Detail == nil {
+				return b.fail(stream, res.Error)
+			}
+			if err := stream.Send(res); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// fail ends a backup with an error that a repetition won't cure. BR starts round after round, unless a store reports errors
+// more than brErrorLimit times in one of them. It doesn't show their text, so the store logs it.
+func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
+	b.server.log.Warn("a backup of BR has failed", "err", e.GetMsg())
+	for range brErrorLimit + 1 {
+		if err := stream.Send(&brpb.BackupResponse{Error: e}); err != nil {
+			return err
 		}
 	}
 	return nil

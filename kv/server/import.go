@@ -92,7 +92,7 @@ func (im *importer) Write(stream grpc.ClientStreamingServer[importpb.WriteReques
 		return status.Error(codes.InvalidArgument, "the first message of a Write must have the meta")
 	}
 	if !slices.ContainsFunc(im.server.ledRegions(), func(rc *kvrpcpb.Context) bool { return rc.GetRegionId() == meta.GetRegionId() }) {
-		if _, err := receivePairs(stream, io.Discard); err != nil {
+		if _, err := receivePairs(stream, io.Discard, nil); err != nil {
 			return err
 		}
 		return stream.SendAndClose(&importpb.WriteResponse{})
@@ -101,7 +101,7 @@ func (im *importer) Write(stream grpc.ClientStreamingServer[importpb.WriteReques
 	if err != nil {
 		return err
 	}
-	written, err := receivePairs(stream, file)
+	written, err := receivePairs(stream, file, im.server.checkSpace)
 	if err != nil {
 		release()
 		return err
@@ -129,8 +129,10 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	return file, release, nil
 }
 
-// receivePairs writes the rest of a stream as a data file.
-func receivePairs(stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse], file io.Writer) (backup.Summary, error) {
+// receivePairs writes the rest of a stream as a data file, as long as checkSpace allows it. checkSpace may be nil.
+func receivePairs(
+	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse], file io.Writer, checkSpace func() error,
+) (backup.Summary, error) {
 	w := backup.NewWriter(file)
 	for last := []byte(nil); ; {
 		req, err := stream.Recv()
@@ -139,6 +141,11 @@ func receivePairs(stream grpc.ClientStreamingServer[importpb.WriteRequest, impor
 		}
 		if err != nil {
 			return backup.Summary{}, err
+		}
+		if checkSpace != nil {
+			if err := checkSpace(); err != nil {
+				return backup.Summary{}, status.Error(codes.ResourceExhausted, err.Error())
+			}
 		}
 		for _, p := range req.GetBatch().GetPairs() {
 			if bytes.Compare(p.GetKey(), last) <= 0 {

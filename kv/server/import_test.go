@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,6 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"tinykv/kv/backup"
 	"tinykv/kv/node/standalone"
@@ -33,11 +36,14 @@ type bulkServer struct {
 	rc      *kvrpcpb.Context
 }
 
-func newBulkServer(t *testing.T) bulkServer {
+func newBulkServer(t *testing.T) bulkServer { return newBulkServerWith(t, Options{}) }
+
+func newBulkServerWith(t *testing.T, options Options) bulkServer {
+	options.ImportDir = t.TempDir()
 	data, _ := newEngineStorage(t)
 	r := region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 1, StoreID: 1}}}
 	storage := standalone.New(data.Engine, standalone.Options{Peer: r.Peers[0], Region: r})
-	srv := newTestServer(t, storage, Options{ImportDir: t.TempDir()})
+	srv := newTestServer(t, storage, options)
 	return bulkServer{srv, importpb.NewImportSSTClient(srv.conn), storage.Contexts()[0]}
 }
 
@@ -47,6 +53,12 @@ func (b bulkServer) meta() *importpb.SSTMeta {
 
 // stage sends pairs; a nil value is a delete.
 func (b bulkServer) stage(ts uint64, pairs map[string][]byte) []*importpb.SSTMeta {
+	metas, err := b.tryStage(ts, pairs)
+	require.NoError(b.t, err)
+	return metas
+}
+
+func (b bulkServer) tryStage(ts uint64, pairs map[string][]byte) ([]*importpb.SSTMeta, error) {
 	stream, err := b.imports.Write(b.ctx())
 	require.NoError(b.t, err)
 	require.NoError(b.t, stream.Send(&importpb.WriteRequest{Chunk: &importpb.WriteRequest_Meta{Meta: b.meta()}}))
@@ -60,8 +72,7 @@ func (b bulkServer) stage(ts uint64, pairs map[string][]byte) []*importpb.SSTMet
 	}
 	require.NoError(b.t, stream.Send(&importpb.WriteRequest{Chunk: &importpb.WriteRequest_Batch{Batch: batch}}))
 	res, err := stream.CloseAndRecv()
-	require.NoError(b.t, err)
-	return res.Metas
+	return res.GetMetas(), err
 }
 
 func (b bulkServer) ingest(rc *kvrpcpb.Context, metas ...*importpb.SSTMeta) *errorpb.Error {
@@ -98,7 +109,12 @@ func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err e
 func (b bulkServer) backUp(req *brpb.BackupRequest) *brpb.BackupResponse {
 	stream, err := brpb.NewBackupClient(b.conn).Backup(b.ctx(), req)
 	all := receiveAll(b.t, stream, err)
-	require.Len(b.t, all, 1)
+	require.NotEmpty(b.t, all)
+	if e := all[0].Error; e != nil && e.Detail == nil {
+		require.Greater(b.t, len(all), brErrorLimit, "BR would repeat the backup for ever")
+	} else {
+		require.Len(b.t, all, 1)
+	}
 	return all[0]
 }
 
@@ -157,6 +173,12 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 				require.Equal(t, string(want[key]), string(got.Value), "seed %d, get of %s at %d", seed, key, ts+5)
 			}
 		}
+		if seed%2 == 0 { // a long import outlasts the life time of old versions
+			res, err := b.kv.KvGC(b.ctx(), &kvrpcpb.GCRequest{Context: b.rc, SafePoint: 100})
+			require.NoError(t, err)
+			require.Nil(t, res.Error)
+			require.Equal(t, want, b.pairsAt(105), "seed %d, after the collection", seed)
+		}
 		var wantDuplicates, duplicates []string
 		for _, key := range keys {
 			if len(puts[key]) > 1 {
@@ -171,6 +193,13 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 		}
 		require.Equal(t, wantDuplicates, duplicates, "seed %d", seed)
 	}
+}
+
+func TestImportLeavesTheReserveOfTheDisk(t *testing.T) {
+	b := newBulkServerWith(t, Options{CheckSpace: func() error { return errors.New("the disk is nearly full") }})
+	_, err := b.tryStage(10, map[string][]byte{"a": []byte("1")})
+	assert.Equal(t, codes.ResourceExhausted, status.Code(err), "the code after which the tools try again")
+	assert.ErrorContains(t, err, "nearly full")
 }
 
 func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {

@@ -29,6 +29,9 @@ type Options struct {
 	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see doc/optimizations/brief-lock-waits.md.
 	NoBriefWaits bool
 
+	// CheckSpace returns an error if the disk of ImportDir has no room for more temporary files. Without it, there is always room.
+	CheckSpace func() error
+
 	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
 	Timestamp func(context.Context) (uint64, error)
 
@@ -63,7 +66,8 @@ type Server struct {
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
 
-	importDir string // see Options
+	importDir  string       // see Options
+	checkSpace func() error // see Options
 
 	stopOnce sync.Once
 	stopping chan struct{} // closed by Stop
@@ -85,6 +89,7 @@ func New(storage Storage, options Options) *Server {
 		deadlock:    options.Deadlock,
 		connect:     options.Connect,
 		importDir:   options.ImportDir,
+		checkSpace:  options.CheckSpace,
 		storeID:     options.StoreID,
 		stopping:    make(chan struct{}),
 	}

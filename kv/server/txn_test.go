@@ -10,6 +10,8 @@ import (
 	"github.com/dgryski/go-farm"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
@@ -490,6 +492,20 @@ func TestUnsafeDestroyRangeReachesAllRegions(t *testing.T) {
 	require.Len(t, scan.GetPairs(), 2)
 	assert.Equal(t, "a", string(scan.GetPairs()[0].GetKey()))
 	assert.Equal(t, "y", string(scan.GetPairs()[1].GetKey()))
+}
+
+func TestUnsafeDestroyRangeNeedsBothBounds(t *testing.T) {
+	storage, _ := newEngineStorage(t)
+	srv := newTestServer(t, twoRegions{storage}, Options{})
+	srv.prewrite(10, "b")
+	srv.commit(10, 15, "b")
+	for _, req := range []*kvrpcpb.UnsafeDestroyRangeRequest{{}, {StartKey: []byte("a")}, {EndKey: []byte("z")}} {
+		_, err := srv.kv.UnsafeDestroyRange(srv.ctx(), req)
+		assert.Equal(t, codes.InvalidArgument, status.Code(err), "%v", req)
+	}
+	scan, err := srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 10, Version: 30})
+	require.NoError(t, err)
+	assert.Len(t, scan.GetPairs(), 1)
 }
 
 func TestDeleteRangeRemovesAllVersions(t *testing.T) {

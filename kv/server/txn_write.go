@@ -3,9 +3,13 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
@@ -265,9 +269,12 @@ func (s *Server) KvDeleteRange(ctx context.Context, req *kvrpcpb.DeleteRangeRequ
 	return &kvrpcpb.DeleteRangeResponse{}, s.storage.Write(ctx, req.GetContext(), deleteVersions(keys))
 }
 
+// errOpenRange keeps an empty request from erasing the cluster.
+var errOpenRange = status.Error(codes.InvalidArgument, "UnsafeDestroyRange needs a start key and an end key")
+
 // UnsafeDestroyRange removes all versions and locks of a range in the regions that this store leads. The client calls it on every store. No
 // transaction may use the range ever again. TiKV bypasses the log; we don't, so the other replicas of a region do the same.
-// A region that has no leader during the call keeps its data.
+// A region that has no leader during the call keeps its data. An error of one region doesn't stop the others. Both bounds are required.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {
@@ -278,19 +285,19 @@ func (s *Server) UnsafeDestroyRange(
 	if s.rawOnly {
 		return nil, errRawOnly
 	}
+	if len(req.GetStartKey()) == 0 || len(req.GetEndKey()) == 0 {
+		return nil, errOpenRange
+	}
 	whole := region.Range{Start: mvcc.NewBound(req.GetStartKey()), End: mvcc.NewBound(req.GetEndKey())}
+	var first error
 	for _, rc := range leader.Contexts() {
 		r, err := leader.Region(ctx, rc)
-		if err != nil {
-			return nil, err
+		if keys := r.Range.Intersect(whole); err == nil && !keys.IsEmpty() {
+			err = s.storage.Write(ctx, rc, deleteVersions(keys))
 		}
-		if keys := r.Range.Intersect(whole); !keys.IsEmpty() {
-			if err := s.storage.Write(ctx, rc, deleteVersions(keys)); err != nil {
-				return nil, err
-			}
-		}
+		first = cmp.Or(first, err)
 	}
-	return &kvrpcpb.UnsafeDestroyRangeResponse{}, nil
+	return &kvrpcpb.UnsafeDestroyRangeResponse{}, first
 }
 
 // deleteVersions returns the batch that removes all transactional records in a range of encoded keys.

@@ -129,6 +129,18 @@ func TestLightningFindsARowThatExists(t *testing.T) {
 	require.ErrorContains(t, <-c.startLightning(t, writeItems(t, "twice", 999, 1000), settings), "primary key is '999'")
 }
 
+func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
+	skipTools(t)
+	c := shared(t)
+	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE refused", "USE refused", "CREATE TABLE t (a INT)", "INSERT INTO t VALUES (1)")
+	select {
+	case err := <-startTool(t, "br", "backup", "db", "--db=refused", "--pd="+c.scheduler, "--storage=local://"+t.TempDir(), "--ratelimit=1"):
+		require.ErrorContains(t, err, "error happen in store")
+	case <-time.After(waitLimit):
+		require.FailNow(t, "BR still repeats the backup")
+	}
+}
+
 func TestImportIntoLoadsAFile(t *testing.T) {
 	db := open(t, shared(t).servers[0], "test")
 	execute(t, db, "CREATE DATABASE loaded", "USE loaded", itemsTable, fmt.Sprintf("IMPORT INTO lineitem FROM '%s'", writeItems(t, "loaded", 0, 2000)),
