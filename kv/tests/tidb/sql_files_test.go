@@ -97,6 +97,10 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		if statement += line + "\n"; !strings.HasSuffix(line, ";") {
 			continue
 		}
+		if strings.HasPrefix(strings.ToLower(statement), "load stats") { // it reads a file that only changes plans
+			statement = ""
+			continue
+		}
 		var answers pair[answer]
 		comparable := !incomparable.MatchString(statement)
 		onBoth(t, func(side int) (err error) {
