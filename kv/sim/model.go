@@ -190,7 +190,7 @@ func (g *regionModel) applyCommand(r *replicaState, e *raft.Entry, next *modelEn
 			next.state = g.split(&d)
 		}
 	case command.PrepareMerge:
-		if d.Epoch == epoch {
+		if d.Epoch == epoch && !next.state.isJoint() {
 			next.state = g.prepareMerge(&d, raftlog.Position{Index: e.Index, Term: e.Term})
 		}
 	case command.CommitMerge:
