@@ -303,6 +303,21 @@ func TestOnlyALockThatTheScanReachesBlocksIt(t *testing.T) {
 	assert.Len(t, rows, 9, "once the client knows that the delete is committed")
 }
 
+func TestLockBlocksAScanInAnyBatchOfAnyRange(t *testing.T) {
+	const rows = 8 * firstBatch
+	for id := range int64(rows) {
+		snap := snapshotOf(t, sequence(rows, 0), func(b *engine.Batch) {
+			mvcc.PutLock(b, mvcc.NewKey(keyOf(id)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: keyOf(id), StartTS: 15})
+		})
+		for _, descending := range []bool{false, true} {
+			req := selecting(t, 1, scanStep(descending))
+			req.Ranges = []region.Range{{Start: keyOf(0), End: keyOf(rows / 2)}, {Start: keyOf(rows / 2), End: keyOf(rows)}}
+			_, err := Run(snap, req)
+			assert.ErrorAs(t, err, new(*txn.KeyIsLockedError), "a lock on row %d, descending: %v", id, descending)
+		}
+	}
+}
+
 func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 	snap := snapshotOf(t, []record{{1, 0, []byte("a")}, {2, 0, []byte("B")}, {3, 0, []byte("a")}})
 	caseless := column(2)

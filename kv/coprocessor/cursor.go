@@ -4,7 +4,9 @@ package coprocessor
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"tinykv/kv/engine"
@@ -24,10 +26,11 @@ type cursor struct {
 	read       txn.Read
 	descending bool // set it before the first call of next
 
-	ranges    []region.Range // what has yet to be fetched
-	batch     []txn.Pair     // fetched, and not returned yet
-	batchSize int            // how many pairs the next batch may have
-	last      []byte         // the key that was returned last
+	ranges    []region.Range  // what has yet to be fetched
+	batch     []txn.Pair      // fetched, and not returned yet
+	batchSize int             // how many pairs the next batch may have
+	last      []byte          // the key that was returned last
+	partial   engine.Snapshot // for the rest of a range that takes several batches; nil before its second batch
 
 	stopping bool   // see stop
 	rest     []byte // see Result
@@ -69,7 +72,7 @@ func (c *cursor) fetch() (err error) {
 		r, others = &c.ranges[len(others)], c.ranges[:len(others)]
 		options.Start, options.End, options.Reverse = r.End, r.Start, true
 	}
-	c.batch, err = txn.Scan(c.snap, options, c.read)
+	c.batch, err = txn.Scan(cmp.Or(c.partial, c.snap), options, c.read)
 	switch {
 	case errors.Is(err, txn.ErrResultTooLarge) && c.batchSize > 1: // large rows follow small ones
 		c.batchSize = 1
@@ -77,7 +80,7 @@ func (c *cursor) fetch() (err error) {
 	case err != nil:
 		return err
 	case len(c.batch) < c.batchSize:
-		c.ranges = others
+		c.ranges, c.partial = others, nil
 		return nil
 	}
 	if last := c.batch[len(c.batch)-1].Key; c.descending {
@@ -90,7 +93,27 @@ func (c *cursor) fetch() (err error) {
 		size += len(pair.Key) + len(pair.Value)
 	}
 	c.batchSize = min(2*c.batchSize, maxBatch, 1+c.batchSize*batchBytes/max(size, 1))
-	return nil
+	if c.partial != nil {
+		return nil
+	}
+	c.partial = c.snap
+	locks, err := txn.ScanLocks(c.snap, r.Start, r.End, math.MaxUint64, 1)
+	if err == nil && len(locks) == 0 {
+		c.partial = withoutLocks{c.snap}
+	}
+	return err
+}
+
+// withoutLocks is a snapshot for a range that is known to have no lock. Each scan looks for the next lock, and the engine steps over
+// all deleted locks on its way. After many writes, that would take each batch as long as the rest of the range is.
+type withoutLocks struct{ engine.Snapshot }
+
+// Iterator implements engine.Snapshot.
+func (s withoutLocks) Iterator(cf engine.CF, bounds engine.IterOptions) (engine.Iterator, error) {
+	if cf == engine.Lock {
+		bounds = engine.IterOptions{Lower: []byte{0}, Upper: []byte{0}}
+	}
+	return s.Snapshot.Iterator(cf, bounds)
 }
 
 // each calls f for all remaining pairs. Errors come from next and f.

@@ -88,7 +88,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	db := loadItems(t, c.servers[0], rows)
 	defer execute(t, db, "DROP DATABASE tpch")
 	conn := connect(t, db)
-	// measure returns the result, and the bytes that the stores sent for it. TiDB's background queries add a few.
+	// measure returns the result, and the bytes that the stores sent for it. TiDB's background queries add some, and megabytes
+	// after the schema changes of other tests.
 	measure := func(query string) (result []string, bytes float64) {
 		before := c.metric(t, "tikv_coprocessor_response_bytes")
 		result, err := rowsOf(t.Context(), conn, query)
