@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -112,6 +113,34 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 				require.NoError(t, e.Close())
 			}
 		})
+	}
+}
+
+// Each start writes a new manifest. The power fails before each sync of a start, and any of the unsynced names may survive.
+func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
+	disk, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 1))
+	e, err := pebble.Open("store", pebble.Options{FS: disk})
+	require.NoError(t, err)
+	require.NoError(t, write(e, 0, 1<<10))
+	require.NoError(t, e.Close())
+
+	var mu sync.Mutex // guards images and rng
+	var images []*vfs.MemFS
+	e, err = pebble.Open("store", pebble.Options{FS: errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		for i := 0; i < 16 && isSync(op.Kind); i++ {
+			images = append(images, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng}))
+		}
+		return nil
+	}))})
+	require.NoError(t, err)
+	require.NoError(t, e.Close())
+	for _, image := range images {
+		e, err := pebble.Open("store", pebble.Options{FS: image})
+		require.NoError(t, err)
+		wantWritten(t, e, 1)
+		require.NoError(t, e.Close())
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -40,8 +41,23 @@ func FileSystem(dir string, opts Options) vfs.FS { return opts.withDefaults(dir)
 func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	// Pebble makes a new manifest current by creating a marker, and syncs the directory only after both. A power failure may keep the
+	// name of the marker and lose that of the manifest, and then the store never starts again.
+	if strings.HasPrefix(d.PathBase(name), "marker.manifest.") {
+		if err := d.syncDir(d.PathDir(name)); err != nil {
+			return nil, err
+		}
+	}
 	f, err := d.open(name, func() (vfs.File, error) { return d.FS.Create(name, c) })
 	return f, d.check(name, err)
+}
+
+func (d *disk) syncDir(name string) error {
+	dir, err := d.OpenDir(name)
+	if err != nil {
+		return d.check(name, err)
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 func (d *disk) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
