@@ -82,6 +82,17 @@ func (s *Store) applied() {
 	q.snapshots = nil
 }
 
+// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because the next one has come. The leader sends one
+// after another as long as none is accepted, so a slow job would otherwise fill the disk.
+func (s *Store) dropDelayedSnapshot(regionID uint64) {
+	q := &s.applying
+	at := slices.IndexFunc(q.snapshots, func(e SnapshotReceived) bool { return e.Header.RegionID == regionID })
+	if len(q.running) > 0 && at >= 0 {
+		s.turn.discard(q.snapshots[at].File)
+		q.snapshots = slices.Delete(q.snapshots, at, at+1)
+	}
+}
+
 // delaySnapshot keeps a received snapshot in applying.snapshots if a job is running, and reports whether it did. It doesn't
 // matter which regions the job has: a snapshot also deletes the regions that were merged into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {

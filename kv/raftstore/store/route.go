@@ -24,6 +24,7 @@ func (s *Store) route(e Event) {
 	case Receive:
 		s.receive(e.Message)
 	case SnapshotReceived:
+		s.dropDelayedSnapshot(e.Header.RegionID)
 		if !s.delaySnapshot(&e) {
 			s.receiveSnapshot(&e)
 		}

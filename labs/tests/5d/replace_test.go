@@ -27,21 +27,26 @@ func TestSnapshotWithoutJobIsInstalledAtOnce(t *testing.T) {
 }
 
 func TestSnapshotsWaitForJob(t *testing.T) {
-	c, s := newFollower(t, exclusive, 1)
+	c, s := newFollower(t, exclusive, 2)
 	commit(s, 1, put("a", "running"))
 	commit(s, 1, put("a", "queued"))
+	second := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
+	second.RegionID, second.Region, second.From, second.To = 2, c.Region(2), storetest.Peer(2, 1), storetest.Peer(2, s.ID)
+	second.ConfState.Voters = []uint64{storetest.Peer(2, 1).ID, storetest.Peer(2, 2).ID, storetest.Peer(2, 3).ID}
+	s.ReceiveSnapshot(second, storetest.PutBatch("b", "snapshot"))
 	receiveSnapshot(s, 20, "older")
 	receiveSnapshot(s, 30, "snapshot")
+	c.Check(len(s.SnapshotFiles()) <= 2, "at most one snapshot of each region waits", "the files %v", s.SnapshotFiles())
 	finishJobs(s)
-	mustHold(s, "a=snapshot")
-	c.Check(len(s.SnapshotFiles()) == 0, "both snapshot files are deleted", "%v", s.SnapshotFiles())
+	mustHold(s, "a=snapshot b=snapshot")
+	c.Check(len(s.SnapshotFiles()) == 0, "all snapshot files are deleted", "%v", s.SnapshotFiles())
 
 	c.Before = func(_ *storetest.Store, e store.Effect) {
 		c.Check(!storetest.Is[store.Discard](e), "each snapshot is received once", "the store deletes a file again")
 	}
 	commit(s, 1, put("a", "later"))
 	finishJobs(s)
-	mustHold(s, "a=later")
+	mustHold(s, "a=later b=snapshot")
 }
 
 func TestSnapshotReplacesEntriesOfWaitingPeer(t *testing.T) {
