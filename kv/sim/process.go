@@ -132,6 +132,7 @@ func (p *process) start() {
 	p.chooseLoop()
 	p.removeUnneededSnapshots()
 	p.loadData()
+	p.findNewLogs()
 	for _, r := range p.replicas {
 		r.checkStart()
 	}

@@ -118,6 +118,19 @@ func (r *replicaState) read(s engine.Snapshot) {
 	r.state, r.dataRange = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}, rec.Region.Range
 }
 
+// findNewLogs adds the regions whose first write to the log has failed, but reached the disk.
+func (p *process) findNewLogs() {
+	regions, err := p.raftLog.Regions()
+	if err != nil && !p.corrupted {
+		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+	}
+	for _, id := range regions {
+		if !slices.ContainsFunc(p.replicas, func(r *replicaState) bool { return r.id == id }) {
+			p.replica(id).written = nil
+		}
+	}
+}
+
 // checkStart compares what a starting store finds with what it had made durable.
 func (r *replicaState) checkStart() {
 	found := r.logState()
