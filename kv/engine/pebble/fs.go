@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
