@@ -142,6 +142,7 @@ examples: ## the applications, also beside redis-server and mongod | FULL=1
 
 sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
 	$(GO) test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
+	$(if $(SCENARIO),,$(GO) test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
 	$(if $(SCENARIO),,$(GO) test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest)
 
 transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000
@@ -175,7 +176,7 @@ recovery: ## lose the majority of the stores, and rebuild the regions | RUNS=100
 
 proof: labs ## graded tests must fail on stubs and pass on the reference | STAGE=1a
 	@$(LABS) proof $(STAGE)
-	$(if $(STAGE),,$(GO) test -count=1 -run '^Test(PagesFit|HuntFrom)' ./labs/internal/book ./labs)
+	$(if $(STAGE),,$(GO) test -count=1 -run '^Test(PagesFit|HuntFrom|SoakedStages|ReplayOfASoak|HangBefore)' ./labs/internal/book ./labs ./labs/internal/grade)
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)

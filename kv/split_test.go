@@ -68,6 +68,9 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 }
 
 func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes several seconds of both cores: make race")
+	}
 	c := newCluster(t, slowTicks)
 	fourth, err := c.AddStore(step(t))
 	require.NoError(t, err)

@@ -88,6 +88,9 @@ func clusterTree(t *testing.T, bad string) *workspace.Tree {
 }
 
 func TestReplayOfASoakFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds and runs a stage: make proof")
+	}
 	here := clusterTree(t, "17")
 	f := soakFlags{seeds: 60, jobs: 2, failures: 5}
 	tests := f.tests(seededStage)
@@ -147,6 +150,9 @@ func TestReplayOfASoakFailure(t *testing.T) {
 
 // One of the three stages has no seeded tests, and one does not compile.
 func TestSoakedStagesShareTheTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds and runs two stages: make proof")
+	}
 	here := clusterTree(t, "0")
 	plain, broken := seededStage, seededStage
 	plain.ID, plain.Tests = "9b", seededStage.Tests[:1]

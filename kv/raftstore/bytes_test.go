@@ -134,6 +134,9 @@ func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 
 // Random new keys are the worst case: no version is ever dropped, and each table overlaps all others.
 func TestWriteAmplification(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes many megabytes: make race")
+	}
 	log, data := &countingFS{FS: vfs.Default}, &countingFS{FS: vfs.Default}
 	var clientBytes float64
 	// The end of the subtest closes the store, so the count includes the last flush and the running compactions.

@@ -192,6 +192,9 @@ func brokenInvariant(res Result) string {
 // TestInjectedBugsAreDetected checks that each bug breaks the right invariant within a few seeds, and that the trace reproduces
 // the failure exactly. Every invariant must be broken by some bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("searches for each bug: make sim")
+	}
 	broken := map[string]bool{"history-undecided": true} // which is about the checker
 	for i := range injectedBugs {
 		b := &injectedBugs[i]

@@ -17,6 +17,9 @@ func TestSeedDeterminesRun(t *testing.T) {
 
 // TestTraceReproducesRun formats and parses the decisions of a run, and replays them.
 func TestTraceReproducesRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs each scenario twice: make sim")
+	}
 	for _, s := range scenarios {
 		const seed = 1
 		opts := s.Options
@@ -32,6 +35,9 @@ func TestTraceReproducesRun(t *testing.T) {
 
 // TestPartialTraceKeepsInvariants replays traces in which some decisions are missing.
 func TestPartialTraceKeepsInvariants(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs each scenario three times: make sim")
+	}
 	for _, s := range scenarios {
 		opts := s.Options
 		opts.Record = true

@@ -49,7 +49,11 @@ func cost(c *storetest.Cluster) (messages, ticks uint64) {
 }
 
 func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
-	for _, regions := range []int{10, 10_000} {
+	sizes := []int{10, 10_000}
+	if testing.Short() {
+		sizes[1] = 1000
+	}
+	for _, regions := range sizes {
 		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions})
 		messages, ticks := cost(c)
 		c.Tick(100)

@@ -209,6 +209,9 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 
 // The time limits of the tests would be minutes each.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a time limit: make proof")
+	}
 	sharedRun(t)
 	asleep := course.Stage{ID: "9c", Project: 9, TestDir: "labs/tests/9c"}
 	for _, name := range []string{"TestNeverBegins", "TestNorThis", "TestNorThat"} {
