@@ -70,7 +70,7 @@ func (l *loop) run() {
 }
 
 func (l *loop) copyStats() {
-	if now := l.now(); now-l.copied >= statsInterval || l.ended {
+	if now := l.now(); now-l.copied >= statsInterval || l.ended || l.metrics.core.Load() == nil {
 		l.copied = now
 		stats := l.core.Stats()
 		l.metrics.core.Store(&stats)
