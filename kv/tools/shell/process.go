@@ -52,6 +52,10 @@ type ProcessRegion struct {
 	LogEntries    uint64
 }
 
+// afterKill gives the client time to notice the end of its connection to a killed store. Otherwise the next write of a script may
+// go into that connection, and be undetermined.
+const afterKill = 200 * time.Millisecond
+
 func processCommands(p Processes) []command {
 	var ids []string
 	for _, id := range p.Stores() {
@@ -69,6 +73,10 @@ func processCommands(p Processes) []command {
 	now := func(act func(store uint64) error) func(context.Context, *Shell, input) (result, error) {
 		return on(func(_ context.Context, store uint64) error { return act(store) })
 	}
+	kill := func(store uint64) error {
+		defer time.Sleep(afterKill)
+		return p.Kill(store)
+	}
 	one := func(c command) command {
 		c.args, c.min, c.max, c.choices = "STORE", 1, 1, ids
 		return c
@@ -81,7 +89,7 @@ func processCommands(p Processes) []command {
 				return t, nil
 			}},
 		one(command{name: "kill", short: "kill a store, as kill -9 does", example: []string{"kill 2"},
-			long: "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.", run: now(p.Kill)}),
+			long: "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.", run: now(kill)}),
 		one(command{name: "restart", short: "start a store again", run: on(p.Restart)}),
 		one(command{name: "pause", short: "pause a store, as SIGSTOP does",
 			long: "A leader that is resumed still believes that it leads, until it hears from the others.", run: now(p.Pause)}),
