@@ -61,7 +61,7 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 // printNextStage says what to do after a stage in which all tests pass.
 func printNextStage(out io.Writer, done course.Stage) {
 	command := "make play"
-	if done.Project == 6 { // its code is not part of the database
+	if !done.InDatabase() {
 		command = "make read STAGE=" + done.ID
 	}
 	fmt.Fprintf(out, "\n  see it run         %s    (\"See it run\" in %s says what to try)\n", command, done.Handout)

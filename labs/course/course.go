@@ -27,6 +27,9 @@ type Stage struct {
 // IsOptimization reports whether the learner makes correct functions faster, instead of writing them.
 func (s Stage) IsOptimization() bool { return s.Slow != nil }
 
+// InDatabase reports whether the database runs the stage's code. Project 6 writes programs of its own.
+func (s Stage) InDatabase() bool { return s.Project != 6 }
+
 // Function is a function of which the learner gets a stub.
 type Function struct {
 	File string // "kv/engine/badger/read.go", from the root of the tree

@@ -94,6 +94,9 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 // checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions into make play: after each
 // stage the learner's code runs in a cluster, and a mistake in it shows there.
 func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	if !s.InDatabase() {
+		return nil, nil // checkCommands runs its own programs
+	}
 	if p.playground == nil {
 		if p.playground, err = p.newPlayground(ctx); err != nil {
 			return []string{err.Error()}, ctx.Err()
