@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -135,10 +136,12 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 	runCluster(t, options, func(c *cluster) {
 		require.NoError(c, c.leader(1, 2, 3).write("k", "v"))
 		c.assertEqualReplicas()
+		synctest.Wait() // a tick of this very moment must count at both ends, or at neither
 		sent.mu.Lock()
 		before := sent.heartbeats
 		sent.mu.Unlock()
 		time.Sleep(100 * tick)
+		synctest.Wait()
 		sent.mu.Lock()
 		defer sent.mu.Unlock()
 		assert.Equal(c, 50*2*2, sent.heartbeats-before, "every second tick, each follower gets a heartbeat and answers it")
