@@ -42,7 +42,7 @@ func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	// Pebble makes a new manifest current by creating a marker, and syncs the directory only after both. A power failure may keep the
-	// name of the marker and lose that of the manifest, and then the store never starts again.
+	// marker and lose the manifest, and then the store never starts again.
 	if strings.HasPrefix(d.PathBase(name), "marker.manifest.") {
 		if err := d.syncDir(d.PathDir(name)); err != nil {
 			return nil, err
