@@ -60,6 +60,7 @@ var directions = map[string][]string{
 	"kv/sys/clock":           {},
 	"kv/sys/failpoint":       {},
 	"kv/sys/security":        {},
+	"kv/sys/virtualtime":     {},
 	"kv/server/codec":        {},
 	"kv/sys/atomicfile":      {},
 	"kv/node/datadir":        {"kv/sys/atomicfile"},
@@ -181,6 +182,17 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 }
 
+// The race detector would crash in such a test, but so seldom that its author wouldn't see it.
+func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
+	for _, f := range goFiles(t) {
+		if slices.Contains(importsOf(t, f), "testing/synctest") && path.Dir(f) != "kv/sys/virtualtime" {
+			text, err := os.ReadFile(f)
+			require.NoError(t, err)
+			assert.False(t, strings.Contains(string(text), "synctest.Test("), "%s has synctest.Test: use virtualtime.Test of kv/sys", f)
+		}
+	}
+}
+
 func checkImport(t *testing.T, file, pkg, imported string, allowed []string) {
 	t.Helper()
 	own, isOurs := strings.CutPrefix(imported, module)
@@ -195,6 +207,12 @@ func checkImport(t *testing.T, file, pkg, imported string, allowed []string) {
 // sourceFiles lists the Go files of this module without tests: tests may import what they like.
 func sourceFiles(t *testing.T) []string {
 	t.Helper()
+	return slices.DeleteFunc(goFiles(t), func(f string) bool { return strings.HasSuffix(f, "_test.go") })
+}
+
+// goFiles lists the Go files in the folders of this module.
+func goFiles(t *testing.T) []string {
+	t.Helper()
 	var files []string
 	err := filepath.WalkDir(".", func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -206,7 +224,7 @@ func sourceFiles(t *testing.T) []string {
 			}
 			return nil
 		}
-		if strings.HasSuffix(p, ".go") && !strings.HasSuffix(p, "_test.go") && filepath.Dir(p) != "." {
+		if strings.HasSuffix(p, ".go") && filepath.Dir(p) != "." {
 			files = append(files, p)
 		}
 		return nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -17,6 +16,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/proto/metapb"
@@ -196,7 +196,7 @@ func TestUnsentWriteIsRetriedOnAnotherStore(t *testing.T) {
 
 // Each region that a dead store has led costs its clients one failed attempt. That must not cost a delay as well.
 func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t)
 		c := cluster.client(t, client.Options{})
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
@@ -346,7 +346,7 @@ func TestHangingStoreTimesOutAtTheDeadline(t *testing.T) {
 // withHangingStore runs f in virtual time, by unary calls and in frames, with a store that never responds.
 func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 	for _, batch := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			t.Logf("frames=%v", batch)
 			cluster := newTestCluster(t)
 			cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {

@@ -4,7 +4,6 @@ package client_test
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/client"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
@@ -28,7 +28,7 @@ func TestFollowerReads(t *testing.T) {
 		"a failed follower is not asked again": {err: status.Error(codes.Unavailable, "down"), leader: 11, followers: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				cluster := newTestCluster(t)
 				cluster.fail = func(store uint64, _ string, _ *kvrpcpb.Context) (*errorpb.Error, error) {
 					if store == 1 {

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/region"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -79,7 +79,7 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 		}, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				c, _ := newScriptedClient(t)
 				defer c.Close()
 				s := &slowTransport{}

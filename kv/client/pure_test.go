@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -15,6 +14,7 @@ import (
 
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
@@ -102,7 +102,7 @@ func newScriptedClient(t *testing.T, answers ...*errorpb.Error) (*Client, *scrip
 }
 
 func TestServerIsBusyBackoffIsKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		busy := &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1500}}
 		c, s := newScriptedClient(t, busy, busy, nil)
 		defer c.Close()
@@ -114,7 +114,7 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 }
 
 func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		r := reg("1 .-. 1")
 		moved := func(store int) *errorpb.Error {
 			p := r.Peers[store-1]
@@ -131,7 +131,7 @@ func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 }
 
 func TestCallWithoutDeadlineUsesDefaultTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := newScriptedClient(t, &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}})
 		defer c.Close()
 		err := c.Raw().Put(t.Context(), []byte("a"), nil)
@@ -144,7 +144,7 @@ func TestCallWithoutDeadlineUsesDefaultTimeout(t *testing.T) {
 }
 
 func TestCloseInterruptsABackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c, s := newScriptedClient(t, &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 3000}})
 		time.AfterFunc(time.Second, func() { c.Close() })
 		assert.ErrorIs(t, c.Raw().BatchPut(t.Context(), []Pair{{Key: []byte("a")}}), ErrClosed)
@@ -157,7 +157,7 @@ func TestTimeoutErrorNamesTheLastFailure(t *testing.T) {
 		"put":       func(ctx context.Context, kv Raw) error { return kv.Put(ctx, []byte("a"), nil) },
 		"batch put": func(ctx context.Context, kv Raw) error { return kv.BatchPut(ctx, []Pair{{Key: []byte("a")}}) },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			c, _ := newScriptedClient(t, &errorpb.Error{Message: "write stall", ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 40}})
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

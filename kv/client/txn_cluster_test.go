@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -25,6 +24,7 @@ import (
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
 	"tinykv/kv/server"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
@@ -51,7 +51,7 @@ type txnCluster struct {
 // inVirtualTime runs a test with a cluster whose regions end at the keys bounds.
 func inVirtualTime(t *testing.T, bounds []string, test func(t *testing.T, cluster *txnCluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newTxnCluster(t, bounds)) })
+	virtualtime.Test(t, func(t *testing.T) { test(t, newTxnCluster(t, bounds)) })
 }
 
 func newTxnCluster(t testingT, bounds []string) *txnCluster {

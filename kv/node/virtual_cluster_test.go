@@ -45,6 +45,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/kv/sys/failpoint"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	scheduler "tinykv/scheduler/server"
@@ -87,7 +88,7 @@ func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log
 			t.Log("the log of all processes and faults:", file)
 		}
 	})
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		c := &virtualCluster{t: t, ctx: ctx, seed: seed}
 		c.log, c.network = slog.New(slog.NewTextHandler(&c.logText, nil)), newNetwork(c.newRandom())

@@ -24,6 +24,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 )
@@ -68,7 +69,7 @@ type node struct {
 
 // runCluster runs a test on three stores.
 func runCluster(t *testing.T, options func(*Options), test func(c *cluster)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		c := &cluster{T: t, nodes: map[uint64]*node{}, begun: time.Now(), options: options}
 		for id := uint64(1); id <= 3; id++ {
 			random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(id, stream)) }

@@ -21,6 +21,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/virtualtime"
 )
 
 // script is a core with given turns, and records all calls. The last turn must have Stopped.
@@ -101,7 +102,7 @@ func (d scriptData) Snapshot() (engine.Snapshot, error) {
 // runScript runs the loop until it stops. requests, if not nil, runs at the same time.
 func runScript(t *testing.T, s *script, requests func(t *testing.T, r *RaftStore)) (r *RaftStore, failure error) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{}))
 		require.NoError(t, err)
 		log, begun := scriptLog{script: s}, time.Now()

@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -221,7 +222,7 @@ func TestFullQueueRefusesRequests(t *testing.T) {
 }
 
 func TestMessagesWaitForSpaceInTheQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		q, large := newQueue(0, 1000), queued{kind: message, bytes: 900}
 		require.NoError(t, q.addWaiting(t.Context(), large))
 		done := make(chan error, 1)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/kvrpcpb"
@@ -44,7 +45,7 @@ func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *eng
 // withLargeValue runs f in virtual time, with a server that has a large value under the key "large", raw and committed at 2.
 // Afterwards all memory must be free.
 func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage *countingStorage)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		storage := &countingStorage{}
 		storage.engineStorage, _ = newEngineStorage(t)
 		srv := newTestServer(t, storage, Options{Timestamp: func(context.Context) (uint64, error) { return 1, nil }})
@@ -179,7 +180,7 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 
 // The model is the engine's own iterator.
 func TestIteratorContinuesAfterAWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		waits := 0
 		for seed := range uint64(200) {
 			random := rand.New(rand.NewPCG(seed, 0))

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"tinykv/kv/region"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/client"
 	"tinykv/scheduler/server"
@@ -279,7 +280,7 @@ func (f leads) GetMembers(context.Context, *pdpb.GetMembersRequest) (*pdpb.GetMe
 }
 
 func TestTimestampRequestsAreBatched(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		pd := &slowTSO{leads: leads{url: "http://" + addr}, let: make(chan struct{})}
 		n.fake(t, addr, pd)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/client"
 )
@@ -59,7 +59,7 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 		for _, deadline := range []time.Duration{time.Second, 20 * time.Second} {
 			for election := 100 * time.Millisecond; election < 10*time.Second; election += 700 * time.Millisecond {
 				t.Run(fmt.Sprintf("%s, deadline %v, election after %v", name, deadline, election), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
+					virtualtime.Test(t, func(t *testing.T) {
 						n, hangs := newNetwork(), time.Now().Add(time.Second)
 						for _, addr := range []string{"pd1:2379", "pd2:2379"} {
 							n.fake(t, addr, member{url: "http://" + addr, hangs: hangs, elected: hangs.Add(election)})

@@ -7,13 +7,13 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/scheduler/client"
 )
 
@@ -31,7 +31,7 @@ func (c lossyConn) Write(p []byte) (int, error) {
 }
 
 func TestHeartbeatStreamEndsWhenTheSchedulerIsSilent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		n, ctx := newNetwork(), t.Context()
 		n.scheduler(t, addr, newMember())
 		var cut atomic.Bool

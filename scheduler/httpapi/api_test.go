@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
@@ -122,7 +122,7 @@ func TestLeadersOfARangeAreScattered(t *testing.T) {
 }
 
 func TestPauseStopsBalancing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		time.Sleep(time.Second)
 		assert.Empty(t, get[[]string](h, "/operators"))
@@ -133,7 +133,7 @@ func TestPauseStopsBalancing(t *testing.T) {
 }
 
 func TestSilentStoreIsDisconnectedAndThenDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.ok(`POST /config {"max-store-down-time": "40s"}`)
 		for _, want := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down} {

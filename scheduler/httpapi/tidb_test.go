@@ -7,11 +7,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
@@ -50,7 +51,7 @@ func TestRulesThatWouldHaveNoEffectAreRefused(t *testing.T) {
 }
 
 func TestSettingWithATimeToLiveEndsByItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		count := func() any { return get[map[string]any](h, "/config/schedule")["max-snapshot-count"] }
 		h.ok(`POST /config {"max-snapshot-count": 3}`)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/server"
 )
@@ -29,7 +30,7 @@ func (s idleStream) Recv() (*pdpb.TsoRequest, error) {
 }
 
 func TestHandlerEndsWhenTheClientCancelsTheStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s, err := server.New(t.Context(), server.Options{Member: newMember()})
 		require.NoError(t, err)
 		defer s.Close(t.Context())

@@ -12,11 +12,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sys/virtualtime"
 )
 
 // TestGroupShares starts nine writers during a commit. They share the next commit, except the one with a range delete.
 func TestGroupShares(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var g group
 		var sizes []int // of the groups; needs no lock, because commits do not overlap
 		commit := func(batches []*engine.Batch) error {
@@ -42,7 +43,7 @@ func TestGroupShares(t *testing.T) {
 
 // TestGroupErrorReachesEveryMember checks that an error reaches all writers of its group and no others.
 func TestGroupErrorReachesEveryMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var g group
 		broken := errors.New("broken")
 		round := 0

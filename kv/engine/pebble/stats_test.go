@@ -2,12 +2,13 @@ package pebble
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 func TestStatsCountFlushesAndCompactions(t *testing.T) {
@@ -28,7 +29,7 @@ func TestStatsCountFlushesAndCompactions(t *testing.T) {
 }
 
 func TestStallCountsBeforeItEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var s stalls
 		events := pebbleOptions(Options{}.withDefaults(""), nil, &s).EventListener
 		events.WriteStallBegin(pebble.WriteStallBeginInfo{})

@@ -16,12 +16,13 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/pebble"
+	"tinykv/kv/sys/virtualtime"
 )
 
 // withSlowSync runs f with a storage whose syncs wait until f calls resume. It returns the number of syncs.
 func withSlowSync(t *testing.T, f func(t *testing.T, s *Storage, resume func())) int64 {
 	var syncs atomic.Int64
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var open atomic.Bool
 		resumed := make(chan struct{})
 		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {

@@ -20,6 +20,7 @@ import (
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/sys/virtualtime"
 )
 
 // unreachableResolver is a Resolver that records its calls and finds no address.
@@ -42,7 +43,7 @@ func (n *unreachableResolver) attempts() []time.Time {
 }
 
 func TestReconnectsAndReportsBackOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		resolver := &unreachableResolver{}
 		in := &inbox{}
 		in.changed = sync.NewCond(&in.mu)
@@ -74,7 +75,7 @@ func TestReconnectsAndReportsBackOff(t *testing.T) {
 }
 
 func TestFullQueueIsReportedOncePerBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		o := cluster.options(1)
 		o.QueueMessages, o.MinBackoff, o.MaxBackoff = 10, 50*time.Millisecond, time.Second
@@ -95,7 +96,7 @@ func TestFullQueueIsReportedOncePerBackoff(t *testing.T) {
 }
 
 func TestConnectTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		in := &inbox{}
 		in.changed = sync.NewCond(&in.mu)
 		tr := New(Options{
@@ -118,7 +119,7 @@ func (hangingResolver) Address(ctx context.Context, _ uint64) (string, error) {
 }
 
 func TestSnapshotRateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		o := cluster.options(1)
 		o.SnapshotBytesPerSecond = 10 << 20
@@ -145,7 +146,7 @@ func TestSnapshotRateLimit(t *testing.T) {
 }
 
 func TestPeersAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		one := cluster.start(1)
 		for to := range uint64(maxPeers + 10) {
@@ -165,13 +166,13 @@ func TestPeersAreLimited(t *testing.T) {
 func TestEveryMessageIsCountedOnce(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runRandomTraffic(t, seed) })
+			virtualtime.Test(t, func(t *testing.T) { runRandomTraffic(t, seed) })
 		})
 	}
 }
 
 func TestRefusedSnapshotsBackOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		o := cluster.options(1)
 		o.SnapshotMinBackoff, o.SnapshotMaxBackoff = 200*time.Millisecond, 10*time.Second
@@ -198,7 +199,7 @@ func TestRefusedSnapshotsBackOff(t *testing.T) {
 }
 
 func TestWarningsAreRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		log := new(logBuffer)
 		warnings := newRateLimitedLog(slog.New(slog.NewTextHandler(log, nil)))
 		lines := func() int { return strings.Count(log.String(), "\n") }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 type acquireFunc func(*Table, context.Context) (release func(), err error)
@@ -84,7 +86,7 @@ func TestRequestWaitsForEarlierConflicts(t *testing.T) {
 		{"no key, exclusive", shared(), exclusive("b"), false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtualtime.Test(t, func(t *testing.T) {
 				table := New()
 				release, err := c.first(table, t.Context())
 				require.NoError(t, err)
@@ -102,7 +104,7 @@ func TestRequestWaitsForEarlierConflicts(t *testing.T) {
 }
 
 func TestExclusiveLatchIsNotStarved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		table := New()
 		release, err := table.Shared(t.Context(), []byte("a"))
 		require.NoError(t, err)
@@ -119,7 +121,7 @@ func TestExclusiveLatchIsNotStarved(t *testing.T) {
 }
 
 func TestCancelledAcquireHoldsNoLatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		table := New()
 		release, err := table.Exclusive(t.Context(), []byte("b"))
 		require.NoError(t, err)

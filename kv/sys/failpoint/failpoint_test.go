@@ -6,11 +6,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 // newSet has the points a and b, of which a has an action.
@@ -50,7 +51,7 @@ func TestCrashEndsTheProcess(t *testing.T) {
 
 func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
 	for action, want := range map[string]time.Duration{"sleep(30)": 30 * time.Millisecond, "sleep(5000)": time.Second, "pause": time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		virtualtime.Test(t, func(t *testing.T) {
 			s, _ := newSet(t, action)
 			defer time.AfterFunc(time.Second, s.Clear).Stop()
 			begun := time.Now()

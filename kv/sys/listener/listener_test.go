@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -15,6 +14,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 const anyPort = "127.0.0.1:0"
@@ -69,7 +70,7 @@ func TestListenersShareTheLimit(t *testing.T) {
 }
 
 func TestRefusalsAreLoggedNowAndThen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		limit := NewLimit(0, slog.New(slog.NewTextHandler(&log, nil)))
 		for range 100 {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,6 +21,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"tinykv/kv/sys/dial"
+	"tinykv/kv/sys/virtualtime"
 )
 
 func generate(t *testing.T, host string) *TLS {
@@ -147,7 +147,7 @@ func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 }
 
 func TestCertificateWarnsBeforeItExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		ours := generate(t, "a")
 		expiry := func() time.Time {

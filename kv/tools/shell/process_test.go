@@ -9,10 +9,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"tinykv/kv/sys/virtualtime"
 )
 
 // fakeProcesses are three stores that record the commands.
@@ -136,7 +137,7 @@ func TestProcessCommandsNeedProcesses(t *testing.T) {
 }
 
 func TestSleepWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		began := time.Now()
 		assert.Contains(t, runProcessCommands(t, &fakeProcesses{}, "sleep 3s", "sleep long"), "use a duration")
 		assert.Equal(t, 3*time.Second, time.Since(began))

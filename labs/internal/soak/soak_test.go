@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 )
@@ -82,7 +82,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 var two = []course.Test{{Name: "TestOne"}, {Name: "TestTwo"}}
 
 func TestEverySeedRunsOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		fake := &fakeTests{named: []uint64{7, 8, 700}, crash: []uint64{20, 1000}, hang: []uint64{333}}
 		reported := map[string][]uint64{}
 		var last Result
@@ -114,7 +114,7 @@ func TestEverySeedRunsOnce(t *testing.T) {
 }
 
 func TestSpansTakeAFewSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		fake := &fakeTests{}
 		result := Run(t.Context(), Options{Tests: two, First: 500, Seeds: 3000, RunSpan: fake.runSpan})
 		assert.True(t, result.Good())
@@ -127,7 +127,7 @@ func TestSpansTakeAFewSeconds(t *testing.T) {
 }
 
 func TestFailingTestIsGivenUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		fake := &fakeTests{named: []uint64{1, 2, 3, 4, 5}}
 		result := Run(t.Context(), Options{Tests: two[:1], Seeds: 100, Jobs: 1, MaxFailures: 3, RunSpan: fake.runSpan})
 		assert.Equal(t, 3, result.Failures)
@@ -144,7 +144,7 @@ func TestFailingTestIsGivenUp(t *testing.T) {
 }
 
 func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		fake := &fakeTests{}
 		result := Run(t.Context(), Options{Tests: two, For: time.Minute, RunSpan: fake.runSpan})
 		assert.True(t, result.Good(), "after a minute, the result is %+v", result)
@@ -165,7 +165,7 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 
 // Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a run together with other seeds.
 func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		once := map[uint64]bool{} // fails only together with others
 		runSpan := func(_ context.Context, span Span) grade.TestResult {
 			time.Sleep(time.Duration(span.Seeds) * 10 * time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/labs/internal/watch"
 )
 
@@ -39,7 +40,7 @@ func (r *recorder) run(ctx context.Context, changed []string) {
 // script runs Loop in virtual time while the steps send changes. It returns when Loop is idle.
 func script(t *testing.T, takes time.Duration, steps func(save func(string), wait func(time.Duration))) *recorder {
 	r := &recorder{takes: takes}
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		changes := make(chan string)
 		ended := make(chan struct{})
@@ -97,7 +98,7 @@ func TestChangeDuringCancellationIsNotLost(t *testing.T) {
 }
 
 func TestLoopEndsWithItsChannel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		changes := make(chan string)
 		close(changes)
 		r := &recorder{takes: time.Second}

@@ -26,6 +26,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
 	"tinykv/kv/region/regionpb"
+	"tinykv/kv/sys/virtualtime"
 	"tinykv/labs/tests/explain"
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
@@ -49,7 +50,7 @@ type server struct {
 
 // onServer runs a test, in virtual time, on a server whose region has this many peers.
 func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server)) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := &server{t: t, rule: rule, began: time.Now()}
 		s.region = region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{End: []byte("n")}}
 		for id := range peers {

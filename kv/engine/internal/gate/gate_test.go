@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sys/virtualtime"
 )
 
 func TestShutWaitsForAllInside(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var g Gate
 		require.NoError(t, errors.Join(g.Enter(), g.Enter()))
 		shut := false

@@ -1,0 +1,5 @@
+//go:build !race
+
+package virtualtime
+
+func protectDetector() (done func()) { return func() {} }
