@@ -56,10 +56,12 @@ type Balancer struct {
 	pausedUntil int64
 }
 
-// seen is what a balancer remembers of a region, to notice the changes that it has not ordered.
+// seen is what a balancer remembers of a region, to notice the elections that it has not ordered. Members change only by its orders,
+// although the result may arrive after the operator has ended.
 type seen struct {
-	confVer, term uint64
-	changed       int64 // when they last changed without an operator; 0: never
+	term       uint64
+	transferee uint64 // the store that should lead after this term, by the last order; 0: none
+	changed    int64  // when it last had an election or a change by hand; 0: never
 
 	version uint64
 	keys    region.Range
@@ -176,21 +178,24 @@ func (b *Balancer) isBusy(regionID uint64) bool {
 	return b.running[regionID] != nil || b.targets[regionID] != 0
 }
 
-// isSettled reports whether the leader and the members of a region have stayed as they are for a while, apart from changes by operators.
+// isSettled reports whether a region has had no election and no change by hand for a while.
 // It records what it sees of the region. During a pause no region is settled.
 func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
 	}
 	s, known := b.seen[r.Region.ID]
-	if epoch := r.Region.Epoch; s.confVer != epoch.ConfVer || s.term != r.Term || s.version != epoch.Version {
-		if known && (s.confVer != epoch.ConfVer || s.term != r.Term) {
-			s.changed = now
+	if s.term != r.Term || s.version != r.Region.Epoch.Version {
+		if known && s.term != r.Term {
+			if r.Leader.StoreID != s.transferee {
+				s.changed = now
+			}
+			s.transferee = 0
 		}
 		if s.version == 0 || !r.Region.Range.Intersect(s.keys).Equal(s.keys) {
 			s.split = now
 		}
-		s.confVer, s.term, s.version, s.keys = epoch.ConfVer, r.Term, epoch.Version, r.Region.Range
+		s.term, s.version, s.keys = r.Term, r.Region.Epoch.Version, r.Region.Range
 		b.seen[r.Region.ID] = s
 	}
 	return !b.IsPaused(now) && (s.changed == 0 || now-s.changed >= handsOff.Milliseconds())
@@ -209,7 +214,7 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		return Step{}, false
 	}
 	last := b.seen[regionID]
-	last.confVer, last.term = r.Region.Epoch.ConfVer, r.Term
+	last.term, last.transferee = r.Term, 0
 	b.seen[regionID] = last
 	if !o.advance(&r, now) {
 		delete(b.running, regionID)
@@ -219,6 +224,10 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 	if step.changed(&r) || !b.isSafe(c, &r, step, now) {
 		o.repeat = 0
 		return step, false
+	}
+	if step.Kind == TransferLeader {
+		last.transferee = step.Store
+		b.seen[regionID] = last
 	}
 	o.ordered = cmp.Or(o.ordered, now)
 	o.repeat = now + max(firstRepeat.Milliseconds(), now-o.ordered)

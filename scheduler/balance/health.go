@@ -136,7 +136,7 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	}
 	switch what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas); {
 	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
-		add("extra-peer", false, what, "the scheduler removes one, a minute after the last change")
+		add("extra-peer", false, what, "the scheduler removes one; after an election or a change by hand it waits a minute")
 	case voters < v.opts.Replicas && (len(r.Learners) > 0 || v.all.lacksReplica(v.all.peersOf(r))):
 		add("miss-peer", false, what, "the scheduler adds one")
 	case voters < v.opts.Replicas:

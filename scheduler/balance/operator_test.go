@@ -47,6 +47,29 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 	assert.Empty(t, s.Balancer.Operators())
 }
 
+// A heartbeat may bring the result of an order together with a split, which ends the operator. A region that waited a minute after
+// that would keep a replica too many, and could not be scattered.
+func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
+	for seed := range uint64(50) {
+		s := balancetest.New(test{t}, seed, balance.Options{}, "", "", "")
+		s.AddRegions(1, 3)
+		s.Step()
+		id, from := s.Regions()[0].Region.ID, 1+s.Random.Uint64N(3)
+		s.Join("", 1<<40)
+		s.Drain(from)
+		for range 20 {
+			s.Step()
+			if r, _ := s.View.RegionByID(id); s.Random.IntN(3) == 0 {
+				r.Region.Epoch.Version++
+				s.Report(r)
+			}
+		}
+		r, _ := s.View.RegionByID(id)
+		_, stays := r.Region.PeerOn(from)
+		require.False(t, stays, "seed %d: after 20 seconds store %d still has a replica: %v", seed, from, r.Region.Peers)
+	}
+}
+
 func TestOperatorEndsWhenAStepTakesTooLong(t *testing.T) {
 	s := moving(t)
 	id := s.Regions()[0].Region.ID

@@ -263,14 +263,13 @@ func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 	h.AddRegions(1, 3)
 	h.Settle()
 	r := h.Regions()[0]
-	r.Region.Epoch.ConfVer++
 	for store := uint64(1); store <= 4; store++ {
 		if _, has := r.Region.PeerOn(store); !has {
 			h.Logf("a replica is added on store %d by hand", store)
-			r.Region.Peers = append(r.Region.Peers[:3:3], region.Peer{ID: h.NewID(), StoreID: store})
+			_, err := h.Balancer.MoveReplica(h.View, r.Region.ID, 0, store, h.Now)
+			h.Must("MoveReplica", err)
 		}
 	}
-	h.Report(r)
 	h.Pass(50 * time.Second)
 	h.require(settled, len(h.Regions()[0].Region.Peers) == 4, "four replicas after 50 seconds", "%v", h.Regions()[0].Region.Peers)
 	h.Pass(time.Minute)
@@ -285,7 +284,6 @@ func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 	for _, r := range h.Regions() {
 		r.Leader, _ = r.Region.PeerOn(1)
 		r.Term++
-		r.Region.Epoch.ConfVer++
 		h.Report(r)
 	}
 	h.Logf("all regions are changed by hand: store 1 leads them")
