@@ -74,13 +74,17 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	})
 
 	var workers sync.WaitGroup
-	var stopped atomic.Bool
+	var stopped, resting atomic.Bool
 	stop := func() { stopped.Store(true); workers.Wait() }
 	defer func() { stopped.Store(true) }()
 	for i := range 4 {
 		rng := rand.New(rand.NewPCG(uint64(i), 0))
 		workers.Go(func() {
 			for !stopped.Load() {
+				if resting.Load() {
+					time.Sleep(100 * time.Millisecond)
+					continue
+				}
 				b.transfer(t.Context(), servers[i%2], rng)
 			}
 		})
@@ -114,7 +118,13 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		killed := b.confirmed.Load()
 		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > killed+20 })
 		c.command(t, "restart %d", store) // an import sends its pairs to all replicas, so it waits for this
-		await(t, "ADD "+change.index+" ends", func() bool { return len(done) > 0 })
+		// TiDB repeats a failed import after up to 30 seconds, with the epoch from before that pause. Transfers split such small regions
+		// more often, so they must rest at some time.
+		await(t, "ADD "+change.index+" ends", func() bool {
+			resting.Store(b.confirmed.Load() > killed+1000)
+			return len(done) > 0
+		})
+		resting.Store(false)
 		if err := <-done; change.err == "" {
 			require.NoError(t, err, change.index)
 		} else {
