@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 type Simulation struct {
 	Scenario  string            // distinguishes several scenarios of one test in the output; may be empty
 	Seeds     int               // number of seeds that the test runs by default; 0 means 40
-	MustCover []string          // coverage points that some seed must reach; otherwise the test fails
+	MustCover []string          // coverage points that some seed must reach; more seeds run if need be, and then the test fails
 	Rules     map[string]string // by invariant: the first line of a failure; the key "" is the default
 
 	// Run runs a seed. EventLog and Trace of the outcome are needed only if withLog is true.
@@ -57,6 +58,10 @@ type Attachment struct {
 	Content   []byte
 }
 
+// coverageTries is how many times its number of seeds a test runs at most, to reach all of MustCover. Correct code with another
+// timing has other runs, and must not fail because a rare event happens a few seeds later.
+const coverageTries = 5
+
 // RunSimulation runs seeds until one violates an invariant, and then fails the test. The failure shows the invariant,
 // the story of the run, and the command that replays the seed. The whole run is saved as a trace.
 func RunSimulation(t testing.TB, s Simulation) {
@@ -67,7 +72,11 @@ func RunSimulation(t testing.TB, s Simulation) {
 	}
 	first, count := s.flags()
 	covered, begin, events := map[string]int{}, time.Now(), 0
-	reported := begin
+	reported, limit := begin, count
+	if count >= s.defaultSeeds() {
+		limit = max(count, coverageTries*s.defaultSeeds())
+	}
+	isMissing := func(point string) bool { return covered[point] == 0 }
 	for seed := first; seed < first+count; seed++ {
 		out := s.Run(seed, false)
 		events += out.Events
@@ -76,6 +85,9 @@ func RunSimulation(t testing.TB, s Simulation) {
 		}
 		if out.Err != nil {
 			s.reportFailure(t, out)
+		}
+		if seed+1 == first+count && count < limit && slices.ContainsFunc(s.MustCover, isMissing) {
+			count++
 		}
 		if flagValue("seeds") != "0" && time.Since(reported) > time.Second {
 			reported = time.Now()
@@ -87,7 +99,7 @@ func RunSimulation(t testing.TB, s Simulation) {
 		return
 	}
 	for _, what := range s.MustCover {
-		if covered[what] == 0 && count >= s.defaultSeeds() {
+		if isMissing(what) && count >= s.defaultSeeds() {
 			t.Errorf("%s: none of %d seeds reached the coverage point %q", s.title(t), count, what)
 		}
 	}
