@@ -16,7 +16,6 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -69,8 +68,8 @@ func newCommand() *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkEtcd(&o, cmd.Flags().Changed); err != nil {
-				return err
+			if o.DataDir == "" {
+				return errors.New("no data directory: use --data-dir DIRECTORY")
 			}
 			if err := server.CheckBalance(o.Balance); err != nil {
 				return err
@@ -107,7 +106,6 @@ func newCommand() *cobra.Command {
 	flags.StringVar(&o.InitialCluster, "initial-cluster", "", "all schedulers of a new cluster: `NAME=URL,...`")
 	flags.StringVar(&o.InitialClusterState, "initial-cluster-state", "new", "new, or existing to join a cluster that runs")
 	flags.StringVar(&o.InitialClusterToken, "initial-cluster-token", "", "`TOKEN` that tells clusters with the same URLs apart")
-	flags.StringSliceVar(&o.EtcdEndpoints, "etcd-endpoints", nil, "`URLS` of an external etcd cluster, which keeps the data instead of --data-dir")
 	flags.StringSliceVar(&o.AllowedHosts, "allowed-hosts", nil, "`NAMES` by which HTTP clients reach this scheduler, beside the advertised one")
 	o.certificates.AddFlags(flags)
 	flags.Var(&o.API, "api", "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw (raw pairs only, whose "+
@@ -120,27 +118,6 @@ func newCommand() *cobra.Command {
 		"with --recover-cluster: a `TIME` such as 2030-01-31T12:00:00Z, later than the lost scheduler's clock has ever been; "+
 			"needed only if that clock was ahead by more than a minute")
 	return cmd
-}
-
-// embeddedFlags configure the embedded etcd.
-var embeddedFlags = []string{
-	"data-dir", "listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-state", "initial-cluster-token",
-}
-
-// checkEtcd returns an error unless the flags describe either an embedded etcd or an external one.
-func checkEtcd(o *options, isSet func(flag string) bool) error {
-	if o.DataDir == "" && len(o.EtcdEndpoints) == 0 {
-		return errors.New("no data directory: use --data-dir DIRECTORY")
-	}
-	if i := slices.IndexFunc(embeddedFlags, isSet); i >= 0 && len(o.EtcdEndpoints) > 0 {
-		return fmt.Errorf("--%s is for the embedded etcd: use either it or --etcd-endpoints", embeddedFlags[i])
-	}
-	for _, endpoint := range o.EtcdEndpoints {
-		if err := new(urlFlag).Set(endpoint); err != nil {
-			return fmt.Errorf("--etcd-endpoints %q: %w", endpoint, err)
-		}
-	}
-	return nil
 }
 
 // urlFlag is a flag of etcd that has one URL here.

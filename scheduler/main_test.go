@@ -396,7 +396,6 @@ func TestStartErrors(t *testing.T) {
 		"no directory":    {nil, "--data-dir"},
 		"port in use":     {[]string{"--data-dir", untouched, "--listen-client-urls", "http://" + lis.Addr().String()}, "address already in use"},
 		"every interface": {[]string{"--data-dir", untouched, "--listen-client-urls", "http://0.0.0.0:0"}, "--advertise-client-urls"},
-		"two etcds":       {[]string{"--data-dir", untouched, "--etcd-endpoints", "http://127.0.0.1:1"}, "either it or --etcd-endpoints"},
 		"https alone":     {[]string{"--data-dir", untouched, "--listen-client-urls", "https://127.0.0.1:0"}, "--ca-path"},
 		"even number":     {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
 		"impatient":       {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},

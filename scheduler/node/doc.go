@@ -15,8 +15,6 @@
 //
 // A standalone scheduler is a cluster of one member. It opens no port for other members.
 //
-// With an external etcd cluster (external.go) a scheduler has no directory, and forwards the calls of etcd's clients.
-//
 // The leader holds a key in etcd that is bound to a lease. When it crashes, the lease expires, etcd deletes the key, and another
 // member writes its own. etcd's own leader is independent of the scheduler's leader, and may be another member.
 //

@@ -40,7 +40,7 @@ const (
 
 // member implements server.Member.
 type member struct {
-	list       func(context.Context) ([]server.MemberInfo, error) // returns all schedulers
+	etcd       *etcdserver.EtcdServer
 	client     *clientv3.Client
 	name       string // the value of leaderKey while this member leads
 	ttlSeconds int64
@@ -48,17 +48,12 @@ type member struct {
 	leadership atomic.Pointer[leadership] // the last one
 }
 
-// newMember returns the member of a scheduler with an embedded etcd. The schedulers are the members of etcd, and have their ids.
+// newMember returns the member of a scheduler. The schedulers are the members of etcd, and have their ids.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
-	m := &member{client: client, name: memberID(uint64(etcd.MemberID())), ttlSeconds: leaseSeconds, now: clock.Now}
+	name := memberID(uint64(etcd.MemberID()))
+	m := &member{etcd: etcd, client: client, name: name, ttlSeconds: leaseSeconds, now: clock.Now}
 	if alone {
 		m.ttlSeconds = aloneLeaseSeconds
-	}
-	m.list = func(context.Context) (all []server.MemberInfo, _ error) {
-		for _, e := range etcd.Cluster().Members() {
-			all = append(all, server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs})
-		}
-		return all, nil
 	}
 	return m
 }
@@ -123,13 +118,16 @@ func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *
 	if l := m.leadership.Load(); leads == m.name && (l == nil || !l.Valid()) {
 		leads = "" // the key is from before a restart, or this member has lost its lease
 	}
-	all, err = m.list(ctx)
+	for _, e := range m.etcd.Cluster().Members() {
+		info := server.MemberInfo{ID: uint64(e.ID), Name: e.Name, ClientURLs: e.ClientURLs, PeerURLs: e.PeerURLs}
+		all = append(all, info)
+	}
 	for i := range all {
 		if memberID(all[i].ID) == leads {
 			leader = &all[i]
 		}
 	}
-	return all, leader, err
+	return all, leader, nil
 }
 
 // Campaign implements server.Member.

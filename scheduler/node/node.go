@@ -38,14 +38,13 @@ type Config struct {
 	Balance  balance.Options
 	Logger   *slog.Logger // nil: no log
 
-	AllowedHosts  []string // names by which HTTP clients reach Listener, beside the advertised ones
-	EtcdEndpoints []string // URLs of an external etcd cluster; empty: etcd is embedded
+	AllowedHosts []string // names by which HTTP clients reach Listener, beside the advertised ones
 
-	DataDir             string    // required for an embedded etcd; created if it doesn't exist
+	DataDir             string    // required; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
 	Name                string    // default: "scheduler"
 
-	// Empty for a standalone scheduler, and with an external etcd.
+	// Empty for a standalone scheduler.
 	ListenPeerURLs, AdvertisePeerURLs                        []url.URL
 	InitialCluster, InitialClusterState, InitialClusterToken string
 }
@@ -60,7 +59,7 @@ func (c *Config) checkURLs() error {
 			return err
 		}
 	}
-	all := slices.Clone(c.EtcdEndpoints)
+	var all []string
 	for _, u := range slices.Concat(c.AdvertiseClientURLs, c.ListenPeerURLs, c.AdvertisePeerURLs) {
 		all = append(all, u.String())
 	}
@@ -83,12 +82,11 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
 type Node struct {
-	lock         *os.File // nil with an external etcd
-	etcd         *etcd    // nil with an external etcd
-	registration string   // the key of this scheduler in an external etcd
-	client       *clientv3.Client
-	server       *server.Server
-	http         *http.Server
+	lock   *os.File
+	etcd   *etcd
+	client *clientv3.Client
+	server *server.Server
+	http   *http.Server
 
 	err     chan error
 	closing sync.Once
@@ -108,15 +106,13 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.checkURLs(); err != nil {
 		return nil, err
 	}
-	open := n.openEmbedded
-	if len(cfg.EtcdEndpoints) > 0 {
-		open = n.openExternal
-	}
-	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one address.
-	m, g, err := open(ctx, &cfg, append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))...)
-	if err != nil {
+	if err := n.openEtcd(ctx, &cfg); err != nil {
 		return nil, err
 	}
+	m := newMember(n.etcd.Server, n.client, cfg.alone())
+	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one address.
+	options := append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))
+	g := v3rpc.Server(n.etcd.Server, nil, nil, options...)
 	reflection.Register(g)
 	n.server = server.Start(server.Options{
 		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
@@ -130,20 +126,20 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// openEmbedded starts this scheduler's member of etcd.
-func (n *Node) openEmbedded(ctx context.Context, cfg *Config, options ...grpc.ServerOption) (_ *member, _ *grpc.Server, err error) {
+// openEtcd locks the data directory, starts this scheduler's member of etcd, and connects to it.
+func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	if n.lock, err = lockDir(cfg.DataDir); err != nil {
-		return nil, nil, err
+		return err
 	}
 	if n.etcd, err = startEtcd(ctx, cfg); err != nil {
-		return nil, nil, err
+		return err
 	}
 	go func() {
 		<-n.etcd.Server.StopNotify()
 		n.fail(errors.New("etcd has stopped: this scheduler was removed from its cluster, or its disk has failed"))
 	}()
 	n.client = v3client.New(n.etcd.Server)
-	return newMember(n.etcd.Server, n.client, cfg.alone()), v3rpc.Server(n.etcd.Server, nil, nil, options...), nil
+	return nil
 }
 
 func (n *Node) fail(err error) {
@@ -178,9 +174,6 @@ func (n *Node) Close(ctx context.Context) (err error) {
 		if n.server != nil {
 			err = n.server.Close(ctx)
 			_ = n.http.Close() // the error says that the listener is closed already
-		}
-		if n.registration != "" {
-			n.unregister(ctx)
 		}
 		if n.client != nil {
 			_ = n.client.Close() // it always returns an error: its context has ended

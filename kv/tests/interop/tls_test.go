@@ -37,14 +37,6 @@ func TestClientsAndStoresFollowTheSchedulersLeaderWithTLS(t *testing.T) {
 	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3, TLS: useTLS(t)})
 }
 
-func TestClientsAndStoresFollowTheSchedulersLeaderWithAnExternalEtcd(t *testing.T) {
-	c := useTLS(t)
-	etcd, kill, err := process.StartEtcd(t.Context(), t.TempDir(), c)
-	require.NoError(t, err)
-	t.Cleanup(kill)
-	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 2, Etcd: etcd, TLS: c})
-}
-
 func TestRawClientUsesAStandaloneStoreWithTLS(t *testing.T) {
 	c := newCertificates(t)
 	server := startWith(t, process.Options{Dir: t.TempDir(), TLS: c})

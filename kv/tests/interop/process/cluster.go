@@ -24,7 +24,6 @@ type ClusterOptions struct {
 	Dir        string // directory of the data directories; made if it is missing
 	Stores     int    // how many; 0: three
 	Schedulers int    // how many; 0: one
-	Etcd       string // URL of an external etcd; empty: the schedulers contain it
 	API        string // which clients the cluster is for, "raw" or "txn"; empty: the scheduler's default
 
 	TLS        *Certificates // nil: plain connections
@@ -139,16 +138,12 @@ func (c *Cluster) StartSchedulers() error {
 			continue
 		}
 		arguments := []string{"--name", s.name, "--listen-client-urls", c.URL(s.addr.String())}
-		if c.options.Etcd != "" {
-			arguments = append(arguments, "--etcd-endpoints", c.options.Etcd)
-		} else {
-			arguments = append(arguments, "--data-dir", c.dir(s.name))
-		}
+		arguments = append(arguments, "--data-dir", c.dir(s.name))
 		arguments = append(arguments, c.options.TLS.Flags()...)
 		if c.options.API != "" {
 			arguments = append(arguments, "--api", c.options.API)
 		}
-		if len(peers) > 1 && c.options.Etcd == "" {
+		if len(peers) > 1 {
 			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.String()), "--initial-cluster", strings.Join(peers, ","))
 		}
 		wait.Go(func() {
@@ -174,7 +169,7 @@ func (c *Cluster) Schedulers() (addresses []string) {
 func (c *Cluster) Listeners() []string {
 	addresses := c.Schedulers()
 	for _, s := range c.schedulers {
-		if len(c.schedulers) > 1 && c.options.Etcd == "" {
+		if len(c.schedulers) > 1 {
 			addresses = append(addresses, s.peer.String())
 		}
 	}
