@@ -108,13 +108,15 @@ var directions = map[string][]string{
 	"kv/client/routing":      {"kv/region"},
 	"kv/client":              {"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
 	"kv/tools/br":            {"kv/backup", "kv/client", "kv/sys/atomicfile", "kv/sys/security", "kv/tools/admin", "kv/txn/mvcc", "scheduler/client"},
-	"kv/tools/admin":         {"kv/raftstore/recovery", "kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client"},
-	"kv/tools/shell":         {"kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/balance", "scheduler/client"},
-	"kv/node":                {"kv/...", "raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/balance", "scheduler/client", "scheduler/node"},
-	"kv/tools/play":          {"kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
-	"kv/tools/tidb":          {"kv/sys/launcher"},
-	"kv/tools/play/page":     {"doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                     {"kv/tools/br", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv/tools/admin":         {"kv/node/statusapi", "kv/raftstore/recovery", "kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client"},
+	"kv/tools/shell":         {"kv/node/statusapi", "kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/balance", "scheduler/client"},
+	"kv/node/statusapi":      {"kv/raftstore/recovery", "kv/sys/security"},
+	"kv/node": {"kv/client", "kv/engine/...", "kv/node/...", "kv/raftstore/...", "kv/region", "kv/server", "kv/sys/...", "kv/txn/...",
+		"raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/balance", "scheduler/client", "scheduler/node"},
+	"kv/tools/play":      {"kv/node/statusapi", "kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
+	"kv/tools/tidb":      {"kv/sys/launcher"},
+	"kv/tools/play/page": {"kv/node/statusapi", "doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
+	"kv":                 {"kv/tools/br", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},
@@ -143,6 +145,20 @@ var goMod []byte
 
 // module is the prefix of our import paths.
 var module = modfile.ModulePath(goMod) + "/"
+
+// A line of the table could allow such an import by accident, with a name that ends in "/...".
+func TestDatabaseMayNotImportTheTools(t *testing.T) {
+	for pkg, allowed := range directions {
+		if pkg == "kv" || strings.HasPrefix(pkg, "kv/tools/") || strings.HasPrefix(pkg, "labs/") {
+			continue
+		}
+		for tool := range directions {
+			if strings.HasPrefix(tool, "kv/tools/") {
+				assert.False(t, matches(allowed, tool), "the table lets %s import %s: move what they share down", pkg, tool)
+			}
+		}
+	}
+}
 
 func TestImportsFollowTheDirections(t *testing.T) {
 	seen := map[string]bool{}

@@ -16,8 +16,8 @@ import (
 	"net/http"
 	"strconv"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 )
 
 func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
@@ -58,13 +58,13 @@ func httpStatus(err error) int {
 }
 
 // checksum returns the result of a region's last consistency check; the zero value if there is none.
-func (s *replicatedStore) checksum(regionID uint64) admin.Checksum {
+func (s *replicatedStore) checksum(regionID uint64) statusapi.Checksum {
 	switch c := s.Checksum(regionID); {
 	case c == nil:
-		return admin.Checksum{}
+		return statusapi.Checksum{}
 	case c.Err != nil:
-		return admin.Checksum{Index: c.Index, Error: c.Err.Error()}
+		return statusapi.Checksum{Index: c.Index, Error: c.Err.Error()}
 	default:
-		return admin.Checksum{Index: c.Index, Sum: fmt.Sprintf("%016x", c.Sum)}
+		return statusapi.Checksum{Index: c.Index, Sum: fmt.Sprintf("%016x", c.Sum)}
 	}
 }

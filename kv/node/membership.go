@@ -20,9 +20,9 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/node/datadir"
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	"tinykv/kv/sys/security"
-	"tinykv/kv/tools/admin"
 	"tinykv/proto"
 	"tinykv/scheduler/client"
 )
@@ -124,7 +124,7 @@ func (m *membership) checkUnique(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	other, err := admin.StoreStatus(ctx, m.tls, old.Store.StatusAddress)
+	other, err := statusapi.Get(ctx, m.tls, old.Store.StatusAddress)
 	if err == nil && other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
 		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir", self.ID, other.Store)
 	}

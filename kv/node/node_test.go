@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"tinykv/kv/client"
-	"tinykv/kv/tools/admin"
+	"tinykv/kv/node/statusapi"
 	"tinykv/proto/tikvpb"
 	"tinykv/scheduler/balance"
 	schedulerclient "tinykv/scheduler/client"
@@ -159,7 +159,7 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 	require.Len(t, regions, 1)
 	assert.NotZero(t, regions[0].Size)
 	regions[0].Size = 0
-	assert.Equal(t, admin.RegionStatus{ID: 1, Peer: 1, Stores: []uint64{1}, LeaderStore: 1, Term: 1, Role: "leader", Keys: 1}, regions[0])
+	assert.Equal(t, statusapi.RegionStatus{ID: 1, Peer: 1, Stores: []uint64{1}, LeaderStore: 1, Term: 1, Role: "leader", Keys: 1}, regions[0])
 	assert.Contains(t, get(t, n, "/config"), `"api-version":1`)
 	assert.Equal(t, "ok\n", get(t, n, "/healthz"))
 	get(t, n, "/debug/pprof/")
@@ -198,7 +198,7 @@ func awaitReplicas(t *testing.T, nodes ...*Node) {
 	}
 }
 
-func statusOf(t *testing.T, n *Node) (s admin.Status) {
+func statusOf(t *testing.T, n *Node) (s statusapi.Status) {
 	t.Helper()
 	require.NoError(t, json.Unmarshal([]byte(get(t, n, "/status")), &s))
 	return s

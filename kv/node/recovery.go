@@ -24,11 +24,11 @@ import (
 	"sync"
 	"time"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/raftstore"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/recovery"
 	"tinykv/kv/sys/atomicfile"
-	"tinykv/kv/tools/admin"
 )
 
 // ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again. Close it, and call Start.
@@ -40,7 +40,7 @@ const stoppedAdvice = "the store is stopped until the removal of failed stores e
 // registerRecovery adds the requests that a running store answers.
 func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("GET /recovery", func(w http.ResponseWriter, _ *http.Request) {
-		state := admin.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
+		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
 			r := recovery.Replica{Peer: v.Peer, Region: v.Region, Last: raftlog.Position{Index: v.Last, Term: v.Applied.Term}}
 			r.Changing = v.Joint != nil
@@ -56,11 +56,11 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 		writeJSON(w, state)
 	})
 	var once sync.Mutex // stays locked: a second request must not replace the file
-	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(req admin.RecoveryState) error {
+	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(req statusapi.RecoveryState) error {
 		if !once.TryLock() {
 			return nil
 		}
-		err := n.saveRecovery(admin.RecoveryState{ClusterID: req.ClusterID, StoreID: req.StoreID, Stop: req.Stop})
+		err := n.saveRecovery(statusapi.RecoveryState{ClusterID: req.ClusterID, StoreID: req.StoreID, Stop: req.Stop})
 		if err == nil {
 			n.fail(ErrRestart)
 		} else {
@@ -71,9 +71,9 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 }
 
 // recoveryRequest returns a handler for requests that name this store.
-func (n *Node) recoveryRequest(handle func(admin.RecoveryState) error) http.HandlerFunc {
+func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var req admin.RecoveryState
+		var req statusapi.RecoveryState
 		err := json.NewDecoder(r.Body).Decode(&req)
 		if err == nil && (req.ClusterID != n.ClusterID() || req.StoreID != n.StoreID() || req.Stop == 0) {
 			err = fmt.Errorf("this is store %d of cluster %d: use kv remove-failed-stores", n.StoreID(), n.ClusterID())
@@ -87,7 +87,7 @@ func (n *Node) recoveryRequest(handle func(admin.RecoveryState) error) http.Hand
 	}
 }
 
-func (n *Node) saveRecovery(state admin.RecoveryState) error {
+func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	state.Replicas = nil
 	data, err := json.Marshal(state)
 	if err != nil {
@@ -119,7 +119,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	}
 	page := http.NewServeMux()
 	page.HandleFunc("GET /recovery", s.show)
-	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(admin.RecoveryState) error { return nil }))
+	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(statusapi.RecoveryState) error { return nil }))
 	page.HandleFunc("POST /recovery/plan", n.recoveryRequest(s.savePlan))
 	page.HandleFunc("POST /recovery/resume", n.recoveryRequest(s.resume))
 	page.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
@@ -145,7 +145,7 @@ type stoppedStore struct {
 	disks raftstore.Options
 
 	mu    sync.Mutex // guards the disks and all below
-	state admin.RecoveryState
+	state statusapi.RecoveryState
 	ended bool // the disks must no longer be used
 }
 
@@ -163,7 +163,7 @@ func (s *stoppedStore) show(w http.ResponseWriter, _ *http.Request) {
 }
 
 // savePlan accepts one plan, which must have been made for this stop.
-func (s *stoppedStore) savePlan(req admin.RecoveryState) error {
+func (s *stoppedStore) savePlan(req statusapi.RecoveryState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended || req.Plan == nil || req.Plan.Stops[s.state.StoreID] != s.state.Stop ||
@@ -180,7 +180,7 @@ func (s *stoppedStore) savePlan(req admin.RecoveryState) error {
 }
 
 // resume applies the plan. After an error of the disk the node fails, and its next start is stopped again.
-func (s *stoppedStore) resume(req admin.RecoveryState) error {
+func (s *stoppedStore) resume(req statusapi.RecoveryState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended || req.Stop != s.state.Stop {

@@ -3,7 +3,7 @@
 //	/metrics       for Prometheus
 //	/debug/pprof   profiles of the Go runtime
 //	/healthz       the problems of the store; 503 if one is critical
-//	/status        admin.Status, as JSON
+//	/status        statusapi.Status, as JSON
 //	/config        what TiKV's tools ask a store for, as JSON
 //
 // A store of a cluster has more paths: see diagnostics.go.
@@ -21,17 +21,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/sys/listener"
-	"tinykv/kv/tools/admin"
 )
 
-func (n *Node) status(s storage) (admin.Status, error) {
-	status := admin.Status{
+func (n *Node) status(s storage) (statusapi.Status, error) {
+	status := statusapi.Status{
 		Version: n.cfg.Version, Engine: n.cfg.Engine, DataDir: n.cfg.DataDir,
 		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Store: n.addr, Scheduler: n.SchedulerAddr(), Status: n.statusAddr,
 	}
 	for _, v := range s.Views() {
-		r := admin.RegionStatus{
+		r := statusapi.RegionStatus{
 			ID: v.Region.ID, Peer: v.Peer.ID, LeaderStore: v.Leader.StoreID, Term: v.Term, Applied: v.Applied.Index,
 			Truncated: v.Truncated.Index, Last: v.Last, Installing: v.Installing, Role: v.State.String(), Committed: v.Committed,
 		}

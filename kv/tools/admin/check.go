@@ -9,21 +9,16 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-)
 
-// Checksum is the result of the last consistency check on one replica.
-type Checksum struct {
-	Index uint64 `json:"index"`
-	Sum   string `json:"sum,omitempty"`   // hexadecimal
-	Error string `json:"error,omitempty"` // why the data could not be read
-}
+	"tinykv/kv/node/statusapi"
+)
 
 // ErrInconsistent : the replicas of a region have different data.
 var ErrInconsistent = errors.New("the replicas differ")
 
 // Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors: ErrInconsistent, with the checksum of
 // each store; others if a replica has no result in time.
-func (r Regions) Check(ctx context.Context, regionID uint64) (agreed Checksum, err error) {
+func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.Checksum, err error) {
 	_, before, err := r.replicas(ctx, regionID)
 	if err != nil {
 		return agreed, err
@@ -66,21 +61,21 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 }
 
 // compare returns the checksum if all replicas have the same checksum at the same index, and that index is greater than after.
-func compare(stores []uint64, replicas []RegionStatus, after uint64) (Checksum, error) {
+func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
 	first, equal := replicas[0].Checksum, true
 	var sums []string
 	for i, replica := range replicas {
 		switch c := replica.Checksum; {
 		case c.Index <= after || c.Index != first.Index:
-			return Checksum{}, fmt.Errorf("%w: store %d has no checksum yet", ErrRetry, stores[i])
+			return statusapi.Checksum{}, fmt.Errorf("%w: store %d has no checksum yet", ErrRetry, stores[i])
 		case c.Error != "":
-			return Checksum{}, fmt.Errorf("store %d can't read its replica: %s", stores[i], c.Error)
+			return statusapi.Checksum{}, fmt.Errorf("store %d can't read its replica: %s", stores[i], c.Error)
 		default:
 			sums, equal = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum)), equal && c == first
 		}
 	}
 	if !equal {
-		return Checksum{}, fmt.Errorf("%w at index %d: %s; remove the replica that differs from the majority (remove-peer)",
+		return statusapi.Checksum{}, fmt.Errorf("%w at index %d: %s; remove the replica that differs from the majority (remove-peer)",
 			ErrInconsistent, first.Index, strings.Join(sums, ", "))
 	}
 	return first, nil
@@ -88,7 +83,7 @@ func compare(stores []uint64, replicas []RegionStatus, after uint64) (Checksum, 
 
 // replicas returns the stores of a region, ascending, and the status of the replica on each. The status is zero if the store has
 // no replica yet.
-func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64, replicas []RegionStatus, err error) {
+func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64, replicas []statusapi.RegionStatus, err error) {
 	info, err := r.find(ctx, regionID)
 	if err != nil {
 		return nil, nil, err
@@ -97,17 +92,18 @@ func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64
 		stores = append(stores, p.StoreID)
 	}
 	slices.Sort(stores)
-	replicas = make([]RegionStatus, len(stores))
+	replicas = make([]statusapi.RegionStatus, len(stores))
 	for i, id := range stores {
 		store, err := r.Scheduler.Store(ctx, id)
 		if err != nil {
 			return nil, nil, err
 		}
-		status, err := StoreStatus(ctx, r.TLS, store.Store.StatusAddress)
+		status, err := statusapi.Get(ctx, r.TLS, store.Store.StatusAddress)
 		if err != nil {
-			return nil, nil, fmt.Errorf("the check needs all replicas, and store %d does not respond: %w", id, err)
+			return nil, nil, fmt.Errorf("%w: the check needs all replicas, and store %d does not respond: %w",
+				ErrRetry, id, err)
 		}
-		if at := slices.IndexFunc(status.Regions, func(r RegionStatus) bool { return r.ID == regionID }); at >= 0 {
+		if at := slices.IndexFunc(status.Regions, func(r statusapi.RegionStatus) bool { return r.ID == regionID }); at >= 0 {
 			replicas[i] = status.Regions[at]
 		}
 	}

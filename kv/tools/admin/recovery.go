@@ -20,6 +20,7 @@ import (
 	"slices"
 	"time"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/raftstore/recovery"
 	"tinykv/kv/region"
 	"tinykv/kv/sys/security"
@@ -30,20 +31,6 @@ import (
 const recoveryStepLimit = 10 * time.Minute
 
 var errNoStore = errors.New("no store is left: start a new cluster, and use kv restore")
-
-// RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that path.
-type RecoveryState struct {
-	ClusterID, StoreID uint64
-	Stop               uint64 // identifies this stop of the store; 0 while it runs
-	Replicas           []recovery.Replica
-	Plan               *RecoveryPlan
-}
-
-// RecoveryPlan is a plan, and the states of the stores for which it was made.
-type RecoveryPlan struct {
-	recovery.Plan
-	Stops map[uint64]uint64 // RecoveryState.Stop by store
-}
 
 // Recovery removes failed stores from a cluster.
 type Recovery struct {
@@ -79,7 +66,7 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	return nil
 }
 
-func (r Recovery) run(ctx context.Context, failed []uint64, saved *RecoveryPlan) error {
+func (r Recovery) run(ctx context.Context, failed []uint64, saved *statusapi.RecoveryPlan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
 		err := retryStep(ctx, func(ctx context.Context) error {
@@ -102,7 +89,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, saved *RecoveryPlan)
 	if err != nil {
 		return err
 	}
-	plan := &RecoveryPlan{Stops: map[uint64]uint64{}}
+	plan := &statusapi.RecoveryPlan{Stops: map[uint64]uint64{}}
 	for id, state := range states {
 		plan.Stops[id] = state.Stop
 	}
@@ -126,12 +113,12 @@ func (r Recovery) run(ctx context.Context, failed []uint64, saved *RecoveryPlan)
 
 // stopAll stops all stores that are not tombstones, and returns their states. It lists the stores again after each one: as long as any
 // store runs, replicas may move to one that has joined since the survey.
-func (r Recovery) stopAll(ctx context.Context) (map[uint64]RecoveryState, error) {
+func (r Recovery) stopAll(ctx context.Context) (map[uint64]statusapi.RecoveryState, error) {
 	stop, err := r.Scheduler.AllocID(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for states := map[uint64]RecoveryState{}; ; {
+	for states := map[uint64]statusapi.RecoveryState{}; ; {
 		stores, err := r.Scheduler.Stores(ctx)
 		if err != nil || len(stores) == 0 {
 			return nil, cmp.Or(err, errNoStore)
@@ -142,19 +129,19 @@ func (r Recovery) stopAll(ctx context.Context) (map[uint64]RecoveryState, error)
 		}
 		id := stores[at].Store.ID
 		fmt.Fprintf(r.Out, "stopping store %d\n", id)
-		if states[id], err = r.drive(ctx, id, "stop", RecoveryState{Stop: stop}, func(s RecoveryState) bool { return s.Stop != 0 }); err != nil {
+		if states[id], err = r.drive(ctx, id, "stop", statusapi.RecoveryState{Stop: stop}, func(s statusapi.RecoveryState) bool { return s.Stop != 0 }); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // survey returns the states of all stores except the failed ones. It is an error if one of them doesn't answer, or a failed one does.
-func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]RecoveryState, error) {
+func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statusapi.RecoveryState, error) {
 	stores, err := r.Scheduler.AllStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	states, listed := map[uint64]RecoveryState{}, map[uint64]bool{}
+	states, listed := map[uint64]statusapi.RecoveryState{}, map[uint64]bool{}
 	for _, s := range stores {
 		id := s.Store.ID
 		if listed[id] = true; s.Store.State == scheduler.Tombstone {
@@ -197,7 +184,7 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]Recov
 	return states, nil
 }
 
-func savedPlan(states map[uint64]RecoveryState) *RecoveryPlan {
+func savedPlan(states map[uint64]statusapi.RecoveryState) *statusapi.RecoveryPlan {
 	for _, id := range slices.Sorted(maps.Keys(states)) {
 		if plan := states[id].Plan; plan != nil {
 			return plan
@@ -207,7 +194,7 @@ func savedPlan(states map[uint64]RecoveryState) *RecoveryPlan {
 }
 
 // plan makes a plan and shows it.
-func (r Recovery) plan(ctx context.Context, states map[uint64]RecoveryState) (recovery.Plan, error) {
+func (r Recovery) plan(ctx context.Context, states map[uint64]statusapi.RecoveryState) (recovery.Plan, error) {
 	infos, err := r.Scheduler.AllRegions(ctx)
 	if err != nil {
 		return recovery.Plan{}, err
@@ -245,7 +232,7 @@ func (r Recovery) show(plan recovery.Plan) {
 }
 
 // finish makes all stores save a plan, and only then apply it. It skips stores that have resumed, or were removed.
-func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
+func (r Recovery) finish(ctx context.Context, plan *statusapi.RecoveryPlan) error {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {
 		return err
@@ -253,7 +240,7 @@ func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
 	stores = slices.DeleteFunc(stores, func(s scheduler.StoreInfo) bool { return plan.Stops[s.Store.ID] == 0 })
 	for _, s := range stores {
 		stop := plan.Stops[s.Store.ID]
-		_, err := r.drive(ctx, s.Store.ID, "plan", RecoveryState{Stop: stop, Plan: plan}, func(now RecoveryState) bool {
+		_, err := r.drive(ctx, s.Store.ID, "plan", statusapi.RecoveryState{Stop: stop, Plan: plan}, func(now statusapi.RecoveryState) bool {
 			return now.Stop != stop || reflect.DeepEqual(now.Plan, plan)
 		})
 		if err != nil {
@@ -263,7 +250,7 @@ func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
 	for _, s := range stores {
 		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", s.Store.ID)
 		stop := plan.Stops[s.Store.ID]
-		if _, err := r.drive(ctx, s.Store.ID, "resume", RecoveryState{Stop: stop}, func(now RecoveryState) bool { return now.Stop != stop }); err != nil {
+		if _, err := r.drive(ctx, s.Store.ID, "resume", statusapi.RecoveryState{Stop: stop}, func(now statusapi.RecoveryState) bool { return now.Stop != stop }); err != nil {
 			return err
 		}
 	}
@@ -271,7 +258,7 @@ func (r Recovery) finish(ctx context.Context, plan *RecoveryPlan) error {
 }
 
 // drive sends a request to a store until its state shows the result, and returns that state. The store may restart meanwhile.
-func (r Recovery) drive(ctx context.Context, id uint64, path string, req RecoveryState, done func(RecoveryState) bool) (state RecoveryState, err error) {
+func (r Recovery) drive(ctx context.Context, id uint64, path string, req statusapi.RecoveryState, done func(statusapi.RecoveryState) bool) (state statusapi.RecoveryState, err error) {
 	req.ClusterID, req.StoreID = r.Scheduler.ClusterID(), id
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -320,7 +307,7 @@ func retryStep(ctx context.Context, try func(context.Context) error) error {
 	return retry(ctx, func() error { return try(ctx) })
 }
 
-func (r Recovery) state(ctx context.Context, id uint64) (state RecoveryState, err error) {
+func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.RecoveryState, err error) {
 	err = r.callStore(ctx, id, http.MethodGet, "/recovery", nil, func(body io.Reader) error {
 		if err := json.NewDecoder(body).Decode(&state); err != nil {
 			return fmt.Errorf("%w: %w", ErrRetry, err)

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/sys/security"
 	scheduler "tinykv/scheduler/client"
 )
@@ -191,19 +192,19 @@ func retry(ctx context.Context, try func() error) (last error) {
 }
 
 // Status returns the status that each region's leader reports, by region id. Stores that don't answer are left out.
-func (r Regions) Status(ctx context.Context) (map[uint64]RegionStatus, error) {
+func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error) {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	answers := make(chan Status)
+	answers := make(chan statusapi.Status)
 	for _, info := range stores {
 		go func() {
-			status, _ := StoreStatus(ctx, r.TLS, info.Store.StatusAddress) // after an error, status has no regions
+			status, _ := statusapi.Get(ctx, r.TLS, info.Store.StatusAddress) // after an error, status has no regions
 			answers <- status
 		}()
 	}
-	regions := map[uint64]RegionStatus{}
+	regions := map[uint64]statusapi.RegionStatus{}
 	for range stores {
 		status := <-answers
 		for _, led := range status.Regions {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
 )
@@ -95,7 +96,7 @@ func TestRequestForAnOperator(t *testing.T) {
 
 func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
 	for _, indexes := range [][2]uint64{{9, 9}, {9, 10}, {10, 11}} {
-		replicas := []RegionStatus{{Checksum: Checksum{Index: indexes[0]}}, {Checksum: Checksum{Index: indexes[1]}}}
+		replicas := []statusapi.RegionStatus{{Checksum: statusapi.Checksum{Index: indexes[0]}}, {Checksum: statusapi.Checksum{Index: indexes[1]}}}
 		_, err := compare([]uint64{1, 2}, replicas, 9)
 		assert.ErrorIs(t, err, ErrRetry, "at %v", indexes)
 	}
@@ -105,7 +106,7 @@ func TestStatusComesFromTheLeaders(t *testing.T) {
 	s := &fakeScheduler{statuses: []string{"127.0.0.1:1"}} // a store that doesn't respond is left out
 	for _, id := range []uint64{1, 2} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(Status{StoreID: id, Regions: []RegionStatus{{ID: 7, LeaderStore: 1, Size: id}}})
+			_ = json.NewEncoder(w).Encode(statusapi.Status{StoreID: id, Regions: []statusapi.RegionStatus{{ID: 7, LeaderStore: 1, Size: id}}})
 		}))
 		defer server.Close()
 		s.statuses = append(s.statuses, server.Listener.Addr().String())

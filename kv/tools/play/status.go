@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/tools/admin"
 	scheduler "tinykv/scheduler/client"
 )
@@ -36,7 +37,7 @@ type Store struct {
 	PID     int    // 0: it does not run
 	State   string // alive, paused, killed, or what else happened to it
 	Cut     bool   // from all other stores
-	Status  admin.Status
+	Status  statusapi.Status
 }
 
 // List asks every store for its state.
@@ -75,15 +76,15 @@ func (s *store) state(ctx context.Context) Store {
 }
 
 // Status asks a store for its status.
-func (c *Cluster) Status(ctx context.Context, id uint64) (status admin.Status, err error) {
+func (c *Cluster) Status(ctx context.Context, id uint64) (status statusapi.Status, err error) {
 	err = c.withStore(id, func(s *store) error { status, err = s.askStatus(ctx); return err })
 	return status, err
 }
 
-func (s *store) askStatus(ctx context.Context) (admin.Status, error) {
+func (s *store) askStatus(ctx context.Context) (statusapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusLimit)
 	defer cancel()
-	return admin.StoreStatus(ctx, nil, s.status.String())
+	return statusapi.Get(ctx, nil, s.status.String())
 }
 
 func (s *store) command(ctx context.Context, path string, about uint64) error {

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
@@ -219,7 +219,7 @@ func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []sche
 }
 
 // sizeText returns "?" if the region's leader did not report a status.
-func sizeText(status map[uint64]admin.RegionStatus, id uint64) string {
+func sizeText(status map[uint64]statusapi.RegionStatus, id uint64) string {
 	r, known := status[id]
 	if !known {
 		return "?"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/sys/failpoint"
-	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	scheduler "tinykv/scheduler/client"
 )
@@ -20,8 +20,8 @@ func (m *memoryCluster) record(what string, ids ...uint64) error {
 	return m.failed
 }
 
-func (m *memoryCluster) Status(context.Context) (map[uint64]admin.RegionStatus, error) {
-	return map[uint64]admin.RegionStatus{2: {Size: 3 << 20}}, nil
+func (m *memoryCluster) Status(context.Context) (map[uint64]statusapi.RegionStatus, error) {
+	return map[uint64]statusapi.RegionStatus{2: {Size: 3 << 20}}, nil
 }
 
 func (m *memoryCluster) Health(context.Context) (scheduler.Health, error) {
@@ -72,8 +72,8 @@ func (m *memoryCluster) Merge(_ context.Context, region, target uint64) error {
 	return m.record("merge", region, target)
 }
 
-func (m *memoryCluster) Check(_ context.Context, region uint64) (admin.Checksum, error) {
-	return admin.Checksum{Index: 9, Sum: "c0ffee"}, m.record("check", region)
+func (m *memoryCluster) Check(_ context.Context, region uint64) (statusapi.Checksum, error) {
+	return statusapi.Checksum{Index: 9, Sum: "c0ffee"}, m.record("check", region)
 }
 
 func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tinykv/kv/client"
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 	scheduler "tinykv/scheduler/client"
 )
 
@@ -48,14 +48,14 @@ type Cluster interface {
 // Regions changes the leaders and replicas of regions, and asks for their status and health. It is an admin.Regions.
 type Regions interface {
 	Health(ctx context.Context) (scheduler.Health, error)
-	Status(ctx context.Context) (map[uint64]admin.RegionStatus, error)
+	Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error)
 	TransferLeader(ctx context.Context, region, store uint64) error
 	AddPeer(ctx context.Context, region, store uint64) error
 	RemovePeer(ctx context.Context, region, store uint64) error
 	Move(ctx context.Context, region, from, to uint64) error
 	Undrain(ctx context.Context, store uint64) error
 	Merge(ctx context.Context, region, target uint64) error
-	Check(ctx context.Context, region uint64) (admin.Checksum, error)
+	Check(ctx context.Context, region uint64) (statusapi.Checksum, error)
 }
 
 // Language is another language, such as SQL, that gets each line before the shell does.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	"tinykv/kv/tools/shell"
 	scheduler "tinykv/scheduler/client"
@@ -71,7 +71,7 @@ type Peer struct {
 
 // Raft is the state of a replica in its Raft group. Each index is that of the last entry of its kind.
 type Raft struct {
-	Role       string `json:"role"` // of admin.RegionStatus
+	Role       string `json:"role"` // of statusapi.RegionStatus
 	Term       uint64 `json:"term"`
 	Compacted  uint64 `json:"compacted"`
 	Applied    uint64 `json:"applied"`
@@ -80,7 +80,7 @@ type Raft struct {
 	Installing bool   `json:"installing"` // a snapshot
 }
 
-func raftOf(r admin.RegionStatus) Raft {
+func raftOf(r statusapi.RegionStatus) Raft {
 	if r.Committed == 0 {
 		return Raft{}
 	}
@@ -92,7 +92,7 @@ func raftOf(r admin.RegionStatus) Raft {
 // that a leader is lost.
 func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
 	s := State{Stores: []Store{}, Regions: []Region{}}
-	reports := map[[2]uint64]admin.RegionStatus{} // by store and region
+	reports := map[[2]uint64]statusapi.RegionStatus{} // by store and region
 	for _, store := range stores {
 		s.Stores = append(s.Stores, Store{ID: store.ID, State: store.State, Cut: store.Cut})
 		for _, r := range store.Status.Regions {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
@@ -18,7 +18,7 @@ import (
 func store(id uint64, leads ...uint64) play.Store {
 	s := play.Store{ID: id, State: "alive"}
 	for _, r := range leads {
-		s.Status.Regions = append(s.Status.Regions, admin.RegionStatus{ID: r, LeaderStore: id, Term: 5, Size: 100})
+		s.Status.Regions = append(s.Status.Regions, statusapi.RegionStatus{ID: r, LeaderStore: id, Term: 5, Size: 100})
 	}
 	return s
 }
@@ -58,7 +58,7 @@ func TestLearnerHasNoVote(t *testing.T) {
 func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {
 	replica := func(id, last uint64) play.Store {
 		s := store(id)
-		s.Status.Regions = []admin.RegionStatus{{ID: 7, Role: "follower", Term: 5, Truncated: 2, Applied: 3, Committed: 4, Last: last}}
+		s.Status.Regions = []statusapi.RegionStatus{{ID: 7, Role: "follower", Term: 5, Truncated: 2, Applied: 3, Committed: 4, Last: last}}
 		return s
 	}
 	regions := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}

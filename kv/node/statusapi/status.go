@@ -1,0 +1,82 @@
+// The status of a store and of its replicas.
+
+package statusapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"tinykv/kv/sys/security"
+)
+
+// Status is the answer of a store to GET /status.
+type Status struct {
+	Version   string         `json:"version"`
+	Engine    string         `json:"engine"`
+	DataDir   string         `json:"data_dir"`
+	ClusterID uint64         `json:"cluster_id"`
+	StoreID   uint64         `json:"store_id"`
+	Store     string         `json:"store"`
+	Scheduler string         `json:"scheduler"`
+	Status    string         `json:"status"`
+	Regions   []RegionStatus `json:"regions"`
+}
+
+// RegionStatus is what a store knows of its replica of a region.
+type RegionStatus struct {
+	ID          uint64   `json:"id"`
+	Peer        uint64   `json:"peer"`
+	Stores      []uint64 `json:"stores"`             // stores whose replica is a voter
+	Learners    []uint64 `json:"learners,omitempty"` // stores whose replica gets a vote when it has the data
+	LeaderStore uint64   `json:"leader_store"`       // 0: unknown
+	Term        uint64   `json:"term"`
+	Role        string   `json:"role"` // leader, follower, pre-candidate or candidate
+	Committed   uint64   `json:"committed"`
+	Applied     uint64   `json:"applied"`
+	Truncated   uint64   `json:"truncated"` // the log begins after this index
+	Last        uint64   `json:"last"`
+	Installing  bool     `json:"installing,omitempty"` // the replica is installing a snapshot
+
+	Checksum Checksum `json:"checksum,omitzero"`
+
+	// Size and Keys are estimates of the leader; other replicas have none.
+	Size uint64 `json:"size,omitempty"` // bytes
+	Keys uint64 `json:"keys,omitempty"`
+}
+
+// Checksum is the result of the last consistency check on one replica.
+type Checksum struct {
+	Index uint64 `json:"index"`
+	Sum   string `json:"sum,omitempty"`   // hexadecimal
+	Error string `json:"error,omitempty"` // why the data could not be read
+}
+
+// getLimit bounds Get, because the store may be paused or busy.
+const getLimit = 10 * time.Second
+
+// Get requests the status of a store from its status address, host:port. tls is nil for a plain
+// connection. After any error the caller may try again.
+func Get(ctx context.Context, tls *security.TLS, addr string) (Status, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, tls.Scheme()+"://"+addr+"/status", nil)
+	if err != nil {
+		return Status{}, err
+	}
+	client := http.Client{Transport: tls.Transport(), Timeout: getLimit}
+	response, err := client.Do(request)
+	if err != nil {
+		return Status{}, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, 1<<10))
+		return Status{}, fmt.Errorf("%s has no status: %s", addr, bytes.TrimSpace(reason))
+	}
+	var status Status
+	err = json.NewDecoder(response.Body).Decode(&status)
+	return status, err
+}
