@@ -107,7 +107,7 @@ var directions = map[string][]string{
 	"kv/server":              {"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
 	"kv/client/routing":      {"kv/region"},
 	"kv/client":              {"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
-	"kv/tools/br":            {"kv/backup", "kv/client", "kv/sys/atomicfile", "kv/sys/security", "kv/tools/admin", "kv/txn/mvcc", "scheduler/client"},
+	"kv/tools/backup":        {"kv/backup", "kv/client", "kv/sys/atomicfile", "kv/sys/security", "kv/tools/admin", "kv/txn/mvcc", "scheduler/client"},
 	"kv/tools/admin":         {"kv/node/statusapi", "kv/raftstore/recovery", "kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client"},
 	"kv/tools/shell":         {"kv/node/statusapi", "kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/balance", "scheduler/client"},
 	"kv/node/statusapi":      {"kv/raftstore/recovery", "kv/sys/security"},
@@ -116,7 +116,7 @@ var directions = map[string][]string{
 	"kv/tools/play":      {"kv/node/statusapi", "kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
 	"kv/tools/tidb":      {"kv/sys/launcher"},
 	"kv/tools/play/page": {"kv/node/statusapi", "doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv":                 {"kv/tools/br", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft"},
+	"kv":                 {"kv/tools/backup", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft"},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},

@@ -12,7 +12,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/kv/sys/security"
-	"tinykv/kv/tools/br"
+	"tinykv/kv/tools/backup"
 )
 
 // jobMemoryBytes is the memory for each range in progress at which Go's collector begins to work harder: with large values, the
@@ -20,7 +20,7 @@ import (
 const jobMemoryBytes = 96 << 20
 
 func newBackupCommand() *cobra.Command {
-	return withJob(br.Job.Backup, "saved", &cobra.Command{
+	return withJob(backup.Job.Backup, "saved", &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Save a running cluster to a directory",
 		Long: `Save a running cluster to a new or empty directory: the pairs of transactions as of one timestamp, and raw pairs with
@@ -30,7 +30,7 @@ their times to live. If it is interrupted, the same command continues it. See do
 }
 
 func newRestoreCommand() *cobra.Command {
-	return withJob(br.Job.Restore, "restored", &cobra.Command{
+	return withJob(backup.Job.Restore, "restored", &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into an empty cluster",
 		Long: `Load a backup into an empty cluster of any size. It checks all files before it writes, and reads all pairs back. If it is
@@ -40,15 +40,15 @@ interrupted, the same command continues it. See doc/recovery.md.`,
 }
 
 // withJob makes a command run a backup or a restore.
-func withJob(run func(br.Job, context.Context) (*br.Manifest, error), done string, cmd *cobra.Command) *cobra.Command {
-	var job br.Job
+func withJob(run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command) *cobra.Command {
+	var job backup.Job
 	cmd.Args = cobra.ExactArgs(1)
-	cmd.Flags().IntVar(&job.Concurrency, "concurrency", br.DefaultConcurrency, "number of regions in progress at once")
+	cmd.Flags().IntVar(&job.Concurrency, "concurrency", backup.DefaultConcurrency, "number of regions in progress at once")
 	return withCluster(cmd, func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error {
 		if job.Concurrency < 1 || job.Concurrency > 1024 {
 			return fmt.Errorf("--concurrency %d: use 1 to 1024", job.Concurrency)
 		}
-		debug.SetMemoryLimit(int64(max(job.Concurrency, br.DefaultConcurrency)) * jobMemoryBytes)
+		debug.SetMemoryLimit(int64(max(job.Concurrency, backup.DefaultConcurrency)) * jobMemoryBytes)
 		job.Client, job.TLS, job.Dir, job.Out = c, tls, args[0], cmd.ErrOrStderr()
 		begun := time.Now()
 		m, err := run(job, ctx)
@@ -56,7 +56,7 @@ func withJob(run func(br.Job, context.Context) (*br.Manifest, error), done strin
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "%s cluster %d at timestamp %d in %v\n", done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))
-		for _, kind := range []br.Kind{br.Txn, br.RawDefault, br.RawLock, br.RawWrite} {
+		for _, kind := range []backup.Kind{backup.Txn, backup.RawDefault, backup.RawLock, backup.RawWrite} {
 			if sum := m.Checksum(kind); sum.Pairs > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s: %d pairs, %d bytes, crc64xor %016x\n", kind, sum.Pairs, sum.Bytes, sum.XOR)
 			}

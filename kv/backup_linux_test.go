@@ -22,11 +22,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
 	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/admin"
-	"tinykv/kv/tools/br"
+	"tinykv/kv/tools/backup"
 	"tinykv/kv/tools/play"
 )
 
@@ -111,10 +111,10 @@ func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 	const batch = 512
 	begun, batches := time.Now(), *backupMiB<<10/batch
 	var g errgroup.Group
-	for worker := range br.DefaultConcurrency {
+	for worker := range backup.DefaultConcurrency {
 		g.Go(func() (err error) {
 			random := rand.New(rand.NewPCG(uint64(worker), 1))
-			for n := worker * batches / br.DefaultConcurrency; n < (worker+1)*batches/br.DefaultConcurrency && err == nil; n++ {
+			for n := worker * batches / backup.DefaultConcurrency; n < (worker+1)*batches/backup.DefaultConcurrency && err == nil; n++ {
 				err = kv.Run(step(t), func(txn *client.Txn) (err error) {
 					for i := n * batch; i < (n+1)*batch && err == nil; i++ {
 						err = txn.Set(bulkKey(i), randomBytes(random, 1<<10-len(bulkKey(i))))
@@ -189,7 +189,7 @@ func measure(t *testing.T, c *play.Cluster, except uint64, args []string, meanwh
 	return took, p.Log()
 }
 
-func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backup.Checksum, total int) {
+func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backupfile.Checksum, total int) {
 	for p, err := range kv.IterateAt(t.Context(), ts, client.ScanOptions{}) {
 		require.NoError(t, err)
 		sum.Add(p.Key, p.Value)

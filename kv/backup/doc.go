@@ -1,4 +1,4 @@
-// Package backup holds the format of backups. Package kv/tools/br saves and restores a cluster in such files.
+// Package backup holds the format of backups. Package kv/tools/backup saves and restores a cluster in such files.
 //
 // A data file holds the pairs of one range of keys, in ascending order. A Writer and a Reader stream it, and keep one pair in
 // memory.

@@ -19,10 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
 	"tinykv/kv/region"
-	"tinykv/kv/tools/br"
+	"tinykv/kv/tools/backup"
 	"tinykv/scheduler/balance"
 )
 
@@ -33,7 +33,7 @@ type backupCluster struct {
 	*virtualCluster
 	kv     *client.Client
 	random *rand.Rand
-	job    br.Job
+	job    backup.Job
 
 	callsLeft atomic.Int64 // calls of job to stores, until interrupt is called
 	writes    atomic.Int64 // requests of job that write
@@ -46,7 +46,7 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 		v.start(1, Config{}, balance.Options{Replicas: 1})
 		c := &backupCluster{virtualCluster: v, random: v.newRandom()}
 		c.kv, _ = v.connect("10.0.2.1", client.Options{})
-		c.job = br.Job{Dir: dir, FileBytes: 2 << 10, Out: io.Discard}
+		c.job = backup.Job{Dir: dir, FileBytes: 2 << 10, Out: io.Discard}
 		c.job.Client, _ = v.connect("10.0.2.2", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}})
 		_, _, err := c.kv.Scheduler().SplitRegions(v.ctx, [][]byte{c.randomKey(), c.randomKey(), c.randomKey()})
 		require.NoError(v.t, err)
@@ -135,7 +135,7 @@ func (c *backupCluster) deleteAll() {
 }
 
 // interrupted runs a job, and ends it after some calls to stores.
-func (c *backupCluster) interrupted(calls int, run func(context.Context) (*br.Manifest, error)) error {
+func (c *backupCluster) interrupted(calls int, run func(context.Context) (*backup.Manifest, error)) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	c.interrupt.Store(&cancel)
@@ -145,7 +145,7 @@ func (c *backupCluster) interrupted(calls int, run func(context.Context) (*br.Ma
 	return err
 }
 
-func (c *backupCluster) mustBackUp() *br.Manifest {
+func (c *backupCluster) mustBackUp() *backup.Manifest {
 	m, err := c.job.Backup(c.ctx)
 	require.NoError(c.t, err)
 	return m
@@ -233,7 +233,7 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 			flipped[len(good)/2] ^= 1
 			for _, bad := range [][]byte{flipped, good[:len(good)-2], nil, other} {
 				require.NoError(c.t, os.WriteFile(path, bad, 0o600))
-				c.assertRestoreIsRefused(backup.ErrDamaged.Error())
+				c.assertRestoreIsRefused(backupfile.ErrDamaged.Error())
 			}
 			require.NoError(c.t, os.Remove(path))
 			c.assertRestoreIsRefused(name)

@@ -1,6 +1,6 @@
 // The manifest, backup.json: the SHA-256 of the description, and the description.
 
-package br
+package backup
 
 import (
 	"crypto/sha256"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/sys/atomicfile"
 )
 
@@ -40,11 +40,11 @@ type File struct {
 	Kind  Kind   `json:"kind"`
 	First []byte `json:"first_key"`
 	Last  []byte `json:"last_key"`
-	backup.Summary
+	backupfile.Summary
 }
 
 // Checksum returns the checksum of all pairs of a kind.
-func (m *Manifest) Checksum(kind Kind) (sum backup.Checksum) {
+func (m *Manifest) Checksum(kind Kind) (sum backupfile.Checksum) {
 	for _, f := range m.Files {
 		if f.Kind == kind {
 			sum.Merge(f.Checksum)
@@ -62,7 +62,7 @@ func (m *Manifest) save(dir string) error {
 	return atomicfile.Write(vfs.Default, filepath.Join(dir, manifestName), sealed)
 }
 
-// loadManifest reads the manifest. Errors: fs.ErrNotExist, backup.ErrDamaged, or an I/O error.
+// loadManifest reads the manifest. Errors: fs.ErrNotExist, backupfile.ErrDamaged, or an I/O error.
 func loadManifest(dir string) (*Manifest, error) {
 	path := filepath.Join(dir, manifestName)
 	data, err := os.ReadFile(path)
@@ -76,7 +76,7 @@ func loadManifest(dir string) (*Manifest, error) {
 	m := new(Manifest)
 	if json.Unmarshal(data, &sealed) != nil || fmt.Sprintf("%x", sha256.Sum256(sealed.Backup)) != sealed.SHA256 ||
 		json.Unmarshal(sealed.Backup, m) != nil {
-		return nil, fmt.Errorf("%s: %w", path, backup.ErrDamaged)
+		return nil, fmt.Errorf("%s: %w", path, backupfile.ErrDamaged)
 	}
 	if m.Format != manifestFormat {
 		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it", path, m.Format, manifestFormat)
@@ -85,8 +85,8 @@ func loadManifest(dir string) (*Manifest, error) {
 }
 
 // read calls visit for each pair of a data file, and returns a description of what it has read. Errors: fs.ErrNotExist,
-// backup.ErrDamaged, an I/O error, or the error from visit.
-func (f File) read(dir string, visit func(backup.Pair) error) (File, error) {
+// backupfile.ErrDamaged, an I/O error, or the error from visit.
+func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) {
 	found := File{Name: f.Name, Kind: f.Kind}
 	if !filepath.IsLocal(f.Name) {
 		return found, fs.ErrNotExist
@@ -96,7 +96,7 @@ func (f File) read(dir string, visit func(backup.Pair) error) (File, error) {
 		return found, err
 	}
 	defer in.Close()
-	for r := backup.NewReader(in); ; {
+	for r := backupfile.NewReader(in); ; {
 		p, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			found.Summary = r.Summary()

@@ -1,10 +1,11 @@
-// Package br backs up a running cluster to a directory, and restores the directory into an empty cluster. It is named after
-// TiDB's tool. doc/recovery.md is the guide.
+// Package backup backs up a running cluster to a directory, and restores the directory into an
+// empty cluster: the commands "kv backup" and "kv restore". doc/recovery.md is the guide. TiDB's BR
+// is another program; kv/server has the services that it calls.
 //
 //	          scans, several ranges at once              transactions and raw writes, several files at once
 //	cluster ─────────────────────────────► directory ────────────────────────────────────────────────────► empty cluster
 //	                                       backup.json     the timestamp, and each file with its checksums
-//	                                       *.pairs         the pairs of one range and one kind (package backup)
+//	                                       *.pairs         the pairs of one range and one kind (package kv/backup)
 //
 // Both use the client only, so the directory is on the machine of the tool, and they continue through splits, elections and moves
 // as any client does.
@@ -17,4 +18,4 @@
 //  4. From its first write until it has read everything back, a restore keeps a mark in the cluster. Only that lets a restore go on
 //     in a cluster that isn't empty, and only with the same backup.
 //  5. A restored pair has a new commit timestamp, above the backup's. So no old delete in the cluster can hide it.
-package br
+package backup

@@ -1,6 +1,6 @@
 // What backup and restore share: the kinds of pairs, parallel work, retries and progress.
 
-package br
+package backup
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
 	"tinykv/kv/sys/security"
 	scheduler "tinykv/scheduler/client"
@@ -86,7 +86,7 @@ var markKey = []byte("\xff\xffunfinished restore")
 func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	for range attempts {
 		err = try()
-		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) || errors.Is(err, backup.ErrDamaged) ||
+		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) || errors.Is(err, backupfile.ErrDamaged) ||
 			errors.Is(err, errDiffers) || errors.As(err, new(*fs.PathError)) {
 			break
 		}

@@ -4,7 +4,7 @@
 //
 // After an interruption it reads each file's range back first, and writes only the files that differ.
 
-package br
+package backup
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc"
@@ -100,18 +100,18 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 func (j Job) checkFiles(ctx context.Context, m *Manifest) error {
 	return j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
 		bytes.Add(m.Files[i].Bytes)
-		return j.readExactly(m.Files[i], func(backup.Pair) error { return ctx.Err() })
+		return j.readExactly(m.Files[i], func(backupfile.Pair) error { return ctx.Err() })
 	})
 }
 
 // readExactly calls visit for each pair of a file. It is an error if the file is not the one that the manifest describes.
-func (j Job) readExactly(f File, visit func(backup.Pair) error) error {
+func (j Job) readExactly(f File, visit func(backupfile.Pair) error) error {
 	found, err := f.read(j.Dir, visit)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s is missing", backup.ErrDamaged, f.Name)
+		return fmt.Errorf("%w: %s is missing", backupfile.ErrDamaged, f.Name)
 	case err == nil && !reflect.DeepEqual(found, f):
-		return fmt.Errorf("%w: %s is not the file that %s describes", backup.ErrDamaged, f.Name, manifestName)
+		return fmt.Errorf("%w: %s is not the file that %s describes", backupfile.ErrDamaged, f.Name, manifestName)
 	}
 	return err
 }
@@ -176,7 +176,7 @@ func (j Job) split(ctx context.Context, m *Manifest) error {
 
 // writeFile writes the pairs of a file in batches. A batch may be written twice.
 func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) error {
-	var batch []backup.Pair
+	var batch []backupfile.Pair
 	size := 0
 	flush := func() error {
 		err := j.retry(ctx, func() error { return j.write(ctx, f.Kind, batch) })
@@ -184,7 +184,7 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 		batch, size = nil, 0
 		return err
 	}
-	err := j.readExactly(f, func(p backup.Pair) (err error) {
+	err := j.readExactly(f, func(p backupfile.Pair) (err error) {
 		n := len(p.Key) + len(p.Value)
 		if len(batch) == batchPairs || len(batch) > 0 && size+n > batchBytes {
 			err = flush()
@@ -198,7 +198,7 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 	return flush()
 }
 
-func (j Job) write(ctx context.Context, kind Kind, batch []backup.Pair) error {
+func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
 	if kind == Txn {
 		return j.Client.Run(ctx, func(t *client.Txn) (err error) {
 			for i := 0; i < len(batch) && err == nil; i++ {
@@ -243,7 +243,7 @@ func (j Job) compare(ctx context.Context, f File) error {
 	differs := func(key []byte) error {
 		return fmt.Errorf("%w at the key %.60q (%s): does another client write to it?", errDiffers, key, f.Kind)
 	}
-	err = j.readExactly(f, func(want backup.Pair) error {
+	err = j.readExactly(f, func(want backupfile.Pair) error {
 		switch {
 		case more && bytes.Equal(got.Key, want.Key) && bytes.Equal(got.Value, want.Value):
 			return advance()

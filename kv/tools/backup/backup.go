@@ -4,7 +4,7 @@
 //
 // After an interruption it reads the files that exist, and continues each range after their last key.
 
-package br
+package backup
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"tinykv/kv/backup"
+	backupfile "tinykv/kv/backup"
 	"tinykv/kv/client"
 	"tinykv/kv/sys/atomicfile"
 	"tinykv/kv/txn/mvcc"
@@ -158,8 +158,8 @@ func (j Job) saveRange(ctx context.Context, m *Manifest, kind Kind, i int, saved
 	name := func(n int) string { return fmt.Sprintf("%s-%06d-%03d.pairs", kind, i, n) }
 	for more := true; more && (len(rest.End) == 0 || bytes.Compare(rest.Start, rest.End) < 0); {
 		next := File{Name: name(len(files)), Kind: kind}
-		f, err := next.read(j.Dir, func(backup.Pair) error { return ctx.Err() })
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backup.ErrDamaged) {
+		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
 			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1))) // it may not begin where the new file ends
 			err = j.retry(ctx, func() (err error) {
 				f, more, err = j.saveFile(ctx, next, m.TS, rest)
@@ -184,9 +184,9 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	}
 	defer os.Remove(out.Name())
 	defer out.Close()
-	w, size := backup.NewWriter(out), uint64(0)
+	w, size := backupfile.NewWriter(out), uint64(0)
 	for p, err := range j.scan(ctx, f.Kind, ts, opts) {
-		pair := backup.Pair{Key: p.Key, Value: p.Value}
+		pair := backupfile.Pair{Key: p.Key, Value: p.Value}
 		if p.TTL > 0 {
 			pair.ExpiresAt = uint64(time.Now().Add(p.TTL).Unix())
 		}
