@@ -15,7 +15,7 @@
 //
 // Every store joins in the same way. It asks the scheduler for an id, and keeps that in its data directory. The first store
 // creates the cluster, with one region that covers all keys and has one replica, on this store. The scheduler decides which
-// stores get replicas of a region, and the store that leads the region adds them. membership.go and replicas.go have the details.
+// stores get replicas of a region, and the store that leads the region adds them. registration.go and replicas.go have the details.
 //
 // # Regions that grow
 //

@@ -46,7 +46,7 @@ func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcLimit)
 	defer cancel()
-	if has, err := n.membership.scheduler.HasTiDB(ctx); has || err != nil {
+	if has, err := n.registration.scheduler.HasTiDB(ctx); has || err != nil {
 		return err
 	}
 	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1, DialOptions: n.cfg.dialOptions()})
@@ -54,7 +54,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 		return err
 	}
 	defer kv.Close()
-	now, err := n.membership.timestamp(ctx)
+	now, err := n.registration.timestamp(ctx)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, latest *atomic.Uint64) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, safePointInterval) {
-		at, err := n.membership.scheduler.SafePoint(ctx)
+		at, err := n.registration.scheduler.SafePoint(ctx)
 		warnings.warn(ctx, "cannot get the safe point of garbage collection, will try again", err)
 		if err == nil {
 			service.SetSafePoint(at)

@@ -11,10 +11,10 @@ import (
 
 func TestSafePointIsTenMinutesOld(t *testing.T) {
 	n := start(t, config(t))
-	now, err := n.membership.timestamp(step(t))
+	now, err := n.registration.timestamp(step(t))
 	require.NoError(t, err)
 	require.NoError(t, n.advanceSafePointOnce(step(t)))
-	safePoint, err := n.membership.scheduler.SafePoint(step(t))
+	safePoint, err := n.registration.scheduler.SafePoint(step(t))
 	require.NoError(t, err)
 	age := time.Duration(now>>18-safePoint>>18) * time.Millisecond
 	assert.InDelta(t, 10*time.Minute, age, float64(time.Minute))
@@ -28,7 +28,7 @@ func TestSafePointIsLeftToTiDB(t *testing.T) {
 	_, err = etcd.Put(step(t), "/tidb/ddl/global_schema_version", "1")
 	require.NoError(t, err)
 	require.NoError(t, n.advanceSafePointOnce(step(t)))
-	safePoint, err := n.membership.scheduler.SafePoint(step(t))
+	safePoint, err := n.registration.scheduler.SafePoint(step(t))
 	require.NoError(t, err)
 	assert.Zero(t, safePoint)
 }

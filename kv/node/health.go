@@ -139,7 +139,7 @@ func (n *Node) measureDisk() {
 	capacity, available := n.cfg.system.diskSpace(n.dir.Engine())
 	used := uint64(0)
 	for _, cf := range engine.CFs {
-		size, _ := n.membership.data.ApproximateSize(cf, nil, nil) // 0 for damaged files, which have their own check
+		size, _ := n.registration.data.ApproximateSize(cf, nil, nil) // 0 for damaged files, which have their own check
 		used += size
 	}
 	n.self.update(func(h *selfHealth) { h.disk.capacity, h.disk.available, h.disk.used = capacity, available, used })
@@ -171,7 +171,7 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 }
 
 func (n *Node) checkDamage() *client.Problem {
-	e, ok := n.membership.data.(*pebble.Engine)
+	e, ok := n.registration.data.(*pebble.Engine)
 	if !ok || e.Damage() == nil {
 		return nil
 	}

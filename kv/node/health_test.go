@@ -227,7 +227,7 @@ func TestViewOfHealthNamesEachFault(t *testing.T) {
 		{"a file of the engine is damaged", "damaged-file", func(s *scene) (*machine, repair) {
 			value := append(make([]byte, 300), "Q7#x"...)
 			_, _ = rand.NewChaCha8([32]byte{}).Read(value[:300]) // it gets a blob file, without compression
-			require.NoError(s.t, errors.Join(s.kv.Raw().Put(s.ctx, []byte("k"), value), s.leader.store().membership.data.Write(&engine.Batch{}, engine.Synced)))
+			require.NoError(s.t, errors.Join(s.kv.Raw().Put(s.ctx, []byte("k"), value), s.leader.store().registration.data.Write(&engine.Batch{}, engine.Synced)))
 			s.leader.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/engine", "Q7#x") })
 			_, err := s.awaitStart(s.leader).replicas() // only a read finds it
 			require.ErrorIs(s.t, err, engine.ErrCorrupt)
@@ -601,7 +601,7 @@ func (s *scene) checkSizes(limit uint64) error {
 		sizes[0] += r.ApproximateSize
 	}
 	for _, m := range s.machines {
-		stats, err := m.store().membership.data.(*pebble.Engine).Stats()
+		stats, err := m.store().registration.data.(*pebble.Engine).Stats()
 		if err != nil {
 			return err
 		}

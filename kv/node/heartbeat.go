@@ -21,7 +21,7 @@ const heartbeatInterval = 10 * time.Second
 
 // heartbeats remembers what the scheduler knows of the regions.
 type heartbeats struct {
-	*membership
+	*registration
 	storage storage
 	stream  *client.Heartbeats
 	regions map[uint64]regionHeartbeat
@@ -45,7 +45,7 @@ type regionHeartbeat struct {
 // until ctx ends. It never waits for the disk. It returns an error if the store was removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	var (
-		m        = n.membership
+		m        = n.registration
 		last     client.StoreStats
 		sent     time.Time
 		failures uint64
@@ -88,7 +88,7 @@ func (n *Node) storeStats(s storage) client.StoreStats {
 }
 
 // sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.
-func (m *membership) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
+func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	health, err := m.scheduler.StoreHeartbeat(ctx, stats)
@@ -104,7 +104,7 @@ func (m *membership) sendStore(ctx context.Context, stats client.StoreStats) (cl
 
 // sendRegionHeartbeats reports each change of a region at once, and all regions every heartbeatInterval, until ctx ends. It carries
 // out the orders that the scheduler responds with.
-func (m *membership) sendRegionHeartbeats(ctx context.Context, s storage) {
+func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
 	var logged atomic.Int64 // when an order last failed, in seconds since 1970
@@ -118,7 +118,7 @@ func (m *membership) sendRegionHeartbeats(ctx context.Context, s storage) {
 			}
 		})
 	}
-	h := &heartbeats{membership: m, storage: s, stream: m.scheduler.Heartbeats(m.log, execute)}
+	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, execute)}
 	defer h.stream.Close()
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()

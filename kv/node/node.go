@@ -49,14 +49,14 @@ type Node struct {
 	schedulers []string // addresses that clients dial
 	statusAddr string
 
-	limit      *listener.Limit
-	registry   *prometheus.Registry
-	health     *health.Server
-	dir        *datadir.Dir
-	membership *membership
-	storage    storage
-	self       selfHealth
-	err        chan error
+	limit        *listener.Limit
+	registry     *prometheus.Registry
+	health       *health.Server
+	dir          *datadir.Dir
+	registration *registration
+	storage      storage
+	self         selfHealth
+	err          chan error
 
 	closing sync.Once
 	closed  error
@@ -108,7 +108,7 @@ func (n *Node) start(ctx context.Context) error {
 			n.fail(err)
 		}
 	})
-	n.goUntilClosed(func(ctx context.Context) { n.membership.sendRegionHeartbeats(ctx, s) })
+	n.goUntilClosed(func(ctx context.Context) { n.registration.sendRegionHeartbeats(ctx, s) })
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_SERVING)
 	return nil
 }
@@ -258,7 +258,7 @@ func (n *Node) openDirectory() error {
 		return nil
 	}
 	n.onClose(func(context.Context) error {
-		if n.membership != nil && n.membership.registered {
+		if n.registration != nil && n.registration.registered {
 			return nil
 		}
 		if missing != nil {
@@ -307,15 +307,15 @@ func (n *Node) serve(s storage, p ports) {
 	n.registry.MustRegister(metrics)
 	n.watchHealth(s, metrics)
 	options := server.Options{
-		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.membership.timestamp, RawOnly: n.membership.api == client.RawAPI,
+		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.registration.timestamp, RawOnly: n.registration.api == client.RawAPI,
 		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return checkReserve(n.cfg.system.diskSpace(n.cfg.DataDir)) },
-		StoreID: n.membership.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
+		StoreID: n.registration.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
 	}
 	if !n.cfg.standalone() {
-		deadlocks := deadlock.NewClient(n.membership.deadlockDetector, n.cfg.dialOptions()...)
+		deadlocks := deadlock.NewClient(n.registration.deadlockDetector, n.cfg.dialOptions()...)
 		n.onClose(func(context.Context) error { return deadlocks.Close() })
 		options.Deadlock = n.warnWithoutDetector(deadlocks.Detect)
-		others := &otherStores{scheduler: n.membership.scheduler, dial: n.cfg.dialOptions()}
+		others := &otherStores{scheduler: n.registration.scheduler, dial: n.cfg.dialOptions()}
 		n.onClose(others.close)
 		options.Connect = others.connect
 	}
@@ -357,7 +357,7 @@ func (n *Node) serve(s storage, p ports) {
 	})
 	n.serveStatus(p.status, page)
 	n.registry.MustRegister(n.cfg.TLS.Metrics()...)
-	if n.membership.api == client.TxnAPI {
+	if n.registration.api == client.TxnAPI {
 		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
 	}
 	n.goUntilClosed(func(ctx context.Context) { n.collectGarbage(ctx, service, s.Contexts) })

@@ -64,7 +64,7 @@ func (c *virtualCluster) outlivedReader() *client.Txn {
 	require.NoError(c.t, err)
 	time.Sleep(2 * safePointDelay)
 	for _, m := range c.machines {
-		data, err := m.store().membership.data.Snapshot()
+		data, err := m.store().registration.data.Snapshot()
 		require.NoError(c.t, err)
 		collected, err := engine.SafePoint(data)
 		require.NoError(c.t, err)

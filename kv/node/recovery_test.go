@@ -366,7 +366,7 @@ func (l *loss) survivingWrites() map[string]int {
 	var regions []region.Region
 	for _, m := range l.machines {
 		s := m.store()
-		data, err := s.membership.data.Snapshot()
+		data, err := s.registration.data.Snapshot()
 		require.NoError(l.t, err)
 		pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
 		require.NoError(l.t, err)

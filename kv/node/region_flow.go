@@ -79,7 +79,7 @@ func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
 
 // watchFlows measures the regions that this store leads, and splits the busy ones, until ctx ends.
 func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, minQPS uint64) {
-	warnings := &repeatedWarning{log: s.membership.log}
+	warnings := &repeatedWarning{log: s.registration.log}
 	sampling := map[uint64]func() []raftstore.Access{}
 	for begun := time.Now(); every(ctx, length); {
 		views, now := s.Views(), time.Now()
@@ -117,13 +117,13 @@ func (s *replicatedStore) splitByLoad(ctx context.Context, v *replica.View, samp
 	for _, a := range sample {
 		accesses = append(accesses, pair{cf: a.CF, key: a.Key})
 	}
-	key := divideLoad(s.membership.api, accesses)
+	key := divideLoad(s.registration.api, accesses)
 	if key == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderLimit)
 	defer cancel()
-	s.membership.log.Info("splitting a busy region", "region", v.Region.ID)
+	s.registration.log.Info("splitting a busy region", "region", v.Region.ID)
 	_, err := s.SplitRegion(ctx, s.Context(v), [][]byte{key})
 	return err
 }

@@ -73,7 +73,7 @@ func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			_ = check.Round(s.Views(), regionLookup{ctx, s.membership.scheduler}, s) // the next round asks again
+			_ = check.Round(s.Views(), regionLookup{ctx, s.registration.scheduler}, s) // the next round asks again
 		}
 	}
 }

@@ -30,7 +30,7 @@ func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
 
 	var damage engine.Batch
 	damage.Delete(engine.Raw, []byte("k"))
-	require.NoError(t, nodes[2].membership.data.Write(&damage, engine.Buffered))
+	require.NoError(t, nodes[2].registration.data.Write(&damage, engine.Buffered))
 	_, err = regions.Check(step(t), 1)
 	require.ErrorIs(t, err, admin.ErrInconsistent)
 	assert.ErrorContains(t, err, "store 2 has "+good.Sum+", store 3 has 0000000000000000")
@@ -99,7 +99,7 @@ func TestReplicaRead(t *testing.T) {
 	})
 	check("a fast commit is above a follower's read", func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
 		now := func() uint64 {
-			ts, err := nodes[0].membership.timestamp(step(t))
+			ts, err := nodes[0].registration.timestamp(step(t))
 			require.NoError(c, err)
 			return ts
 		}

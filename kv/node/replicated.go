@@ -38,11 +38,11 @@ const hibernateTicks = 30
 // replicatedStore is a raftstore.RaftStore and its transport as a storage.
 type replicatedStore struct {
 	*raftstore.RaftStore
-	transport  *transport.Transport
-	membership *membership
-	sizes      *regionSizes
-	windows    atomic.Pointer[windows]
-	failPoints *failpoint.Set // nil without Config.Faults
+	transport    *transport.Transport
+	registration *registration
+	sizes        *regionSizes
+	windows      atomic.Pointer[windows]
+	failPoints   *failpoint.Set // nil without Config.Faults
 }
 
 func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
@@ -66,12 +66,12 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.membership, err = n.newMembership(replicatedKind, data); err != nil {
+	if n.registration, err = n.newRegistration(replicatedKind, data); err != nil {
 		return nil, err
 	}
-	created, err := n.membership.join(ctx)
+	created, err := n.registration.join(ctx)
 	if err == nil && created {
-		err = store.Bootstrap(log, data, n.membership.firstRegion(), n.StoreID())
+		err = store.Bootstrap(log, data, n.registration.firstRegion(), n.StoreID())
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err := n.awaitRecovery(ctx, opened, p); err != nil {
 		return nil, err
 	}
-	s := &replicatedStore{membership: n.membership}
+	s := &replicatedStore{registration: n.registration}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
 	}
@@ -97,8 +97,8 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
-				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.membership, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
-				Removed: n.membership.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
+				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.registration, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
+				Removed: n.registration.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{r, func() error { return checkReserve(n.cfg.system.diskSpace(n.dir.Snapshots())) }})
 			return s.transport
 		},

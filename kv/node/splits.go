@@ -27,7 +27,7 @@ const (
 
 // SplitRegion implements server.Splitter.
 func (s *replicatedStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error) {
-	if err := checkSplitKeys(s.membership.api, keys); err != nil {
+	if err := checkSplitKeys(s.registration.api, keys); err != nil {
 		return nil, err
 	}
 	// The ids belong to the region's present peers. If those change before the split, it is refused.
@@ -35,7 +35,7 @@ func (s *replicatedStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, 
 	if err != nil {
 		return nil, err
 	}
-	ids, err := s.membership.scheduler.AskBatchSplit(ctx, old, len(keys))
+	ids, err := s.registration.scheduler.AskBatchSplit(ctx, old, len(keys))
 	if err != nil {
 		return nil, err
 	}
@@ -47,17 +47,17 @@ func (s *replicatedStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, 
 		return nil, err
 	}
 	parts := replica.SplitRegion(old, created)
-	s.membership.log.Info("region split", "region", old.ID, "new_regions", len(created))
+	s.registration.log.Info("region split", "region", old.ID, "new_regions", len(created))
 	// The caller may ask the scheduler for the new regions next.
-	if err := s.membership.scheduler.ReportBatchSplit(ctx, parts); err != nil {
-		s.membership.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
+	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
+		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
 	}
 	return parts, nil
 }
 
 // splitLargeRegions splits regions that exceed the limits and are led by this store, until ctx ends.
 func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLimits) {
-	warnings := &repeatedWarning{log: s.membership.log}
+	warnings := &repeatedWarning{log: s.registration.log}
 	ticker := time.NewTicker(splitInterval)
 	defer ticker.Stop()
 	for checks := 1; ; checks++ {
@@ -134,7 +134,7 @@ func (s *replicatedStore) scanForSplit(ctx context.Context, v *replica.View, lim
 		return m, err
 	}
 	defer snap.Close()
-	parts := divide(withStartKeys(s.membership.api, allPairs(ctx, snap, v.Region.Range, &err)), limits)
+	parts := divide(withStartKeys(s.registration.api, allPairs(ctx, snap, v.Region.Range, &err)), limits)
 	if err != nil {
 		return m, err
 	}

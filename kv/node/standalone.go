@@ -44,10 +44,10 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	if err := n.startScheduler(ctx, lis); err != nil {
 		return nil, err
 	}
-	if n.membership, err = n.newMembership(standaloneKind, db); err != nil {
+	if n.registration, err = n.newRegistration(standaloneKind, db); err != nil {
 		return nil, err
 	}
-	created, err := n.membership.join(ctx)
+	created, err := n.registration.join(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 		return nil, errors.New("another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
 			"(go run ./scheduler), and this store with another --data-dir")
 	}
-	first := n.membership.firstRegion()
+	first := n.registration.firstRegion()
 	metrics := newWriteMetrics()
 	n.registry.MustRegister(metrics.collectors()...)
 	n.registry.MustRegister(diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": db}})

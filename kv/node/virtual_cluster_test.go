@@ -513,7 +513,7 @@ func (m *machine) replicas() (states []replicaState, err error) {
 		defer m.mu.Unlock()
 		return nil, fmt.Errorf("the store doesn't run; its last start returned %v", m.lastErr)
 	}
-	data, err := s.membership.data.Snapshot()
+	data, err := s.registration.data.Snapshot()
 	if err != nil {
 		return nil, err
 	}

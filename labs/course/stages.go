@@ -812,7 +812,7 @@ var stages = []Stage{
 			{"kv/raftstore/replica/member.go", "Replica.ReadyToDestroy"},
 			{"kv/raftstore/replica/member.go", "Replica.Destroy"},
 			{"kv/raftstore/store/lifecycle.go", "Store.gcLogs"},
-			{"kv/raftstore/replica/silence.go", "Replica.RemovedFrom"},
+			{"kv/raftstore/replica/leaderless.go", "Replica.RemovedFrom"},
 		},
 		Tests: []Test{
 			{Name: "TestImpossibleChangesAreRefused", Points: 3},

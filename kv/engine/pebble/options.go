@@ -75,7 +75,7 @@ type shape struct {
 	l0Tables      int    // L0 tables in all; 0: pebble's default of 500
 }
 
-// shape returns the shape for these options. kv/raftstore/bytes_test.go has the measurements.
+// shape returns the shape for these options. kv/raftstore/write_amplification_test.go has the measurements.
 func (o *Options) shape() shape {
 	switch {
 	case o.ShortLived:

@@ -1,4 +1,4 @@
-// Membership: how a store joins its cluster, and what it reports to the scheduler.
+// Registration: how a store joins its cluster, and how it finds the other stores.
 //
 //	Members ──► AllocID ──► saved in the data directory ──► Bootstrap, or PutStore ──► heartbeats
 //
@@ -43,8 +43,9 @@ const (
 // firstEpoch is the epoch of a region that has never changed.
 var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
 
-// membership is a store's part in its cluster.
-type membership struct {
+// registration is a store's link to the scheduler: what the store has registered there, and the
+// addresses of the other stores.
+type registration struct {
 	scheduler *client.Client
 	tls       *security.TLS
 	system    system
@@ -64,13 +65,13 @@ type membership struct {
 	removed   map[uint64]bool // tombstones
 }
 
-func (n *Node) newMembership(kind string, data engine.Engine) (*membership, error) {
+func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, error) {
 	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID, DialOptions: n.cfg.dialOptions()})
 	if err != nil {
 		return nil, err
 	}
 	n.onClose(func(context.Context) error { return pd.Close() })
-	m := &membership{
+	m := &registration{
 		scheduler: pd, tls: n.cfg.TLS, system: n.cfg.system, dir: n.dir, data: data, log: n.cfg.Logger,
 		self:      client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
 		addresses: map[uint64]string{}, removed: map[uint64]bool{},
@@ -83,7 +84,7 @@ func (n *Node) newMembership(kind string, data engine.Engine) (*membership, erro
 
 // join makes the store a member. It reports whether this store created the cluster and the first region has not changed since. If
 // so, the store must have that region, and creates it if a crash prevented that earlier.
-func (m *membership) join(ctx context.Context) (created bool, err error) {
+func (m *registration) join(ctx context.Context) (created bool, err error) {
 	clusterID, err := m.awaitScheduler(ctx)
 	if err != nil {
 		return false, err
@@ -116,7 +117,7 @@ func (m *membership) join(ctx context.Context) (created bool, err error) {
 
 // checkUnique returns an error if another process runs as this store. To the scheduler, such a duplicate looks like a store that
 // has changed its address.
-func (m *membership) checkUnique(ctx context.Context) error {
+func (m *registration) checkUnique(ctx context.Context) error {
 	self := m.store()
 	old, err := m.scheduler.Store(ctx, self.ID)
 	if err != nil || old.Store.StatusAddress == self.StatusAddress {
@@ -133,7 +134,7 @@ func (m *membership) checkUnique(ctx context.Context) error {
 
 // awaitScheduler waits until the scheduler answers, and returns the id of its cluster. It is an error if the store belongs to
 // another cluster.
-func (m *membership) awaitScheduler(ctx context.Context) (clusterID uint64, err error) {
+func (m *registration) awaitScheduler(ctx context.Context) (clusterID uint64, err error) {
 	var logged time.Time
 	for {
 		attempt, cancel := context.WithTimeout(ctx, callLimit)
@@ -153,7 +154,7 @@ func (m *membership) awaitScheduler(ctx context.Context) (clusterID uint64, err 
 }
 
 // adviseRecovery says what to do about a scheduler of another cluster.
-func (m *membership) adviseRecovery(err error) error {
+func (m *registration) adviseRecovery(err error) error {
 	if !errors.Is(err, client.ErrOtherCluster) {
 		return err
 	}
@@ -162,7 +163,7 @@ func (m *membership) adviseRecovery(err error) error {
 }
 
 // checkCluster returns an error if the cluster belongs to a standalone store, and so accepts no other stores.
-func (m *membership) checkCluster(ctx context.Context) error {
+func (m *registration) checkCluster(ctx context.Context) error {
 	stores, err := m.scheduler.Stores(ctx)
 	if errors.Is(err, client.ErrNotBootstrapped) {
 		return nil
@@ -177,7 +178,7 @@ func (m *membership) checkCluster(ctx context.Context) error {
 }
 
 // store is what the scheduler knows of this store.
-func (m *membership) store() client.Store {
+func (m *registration) store() client.Store {
 	s := m.self
 	s.ID = m.dir.Identity().StoreID
 	return s
@@ -185,13 +186,13 @@ func (m *membership) store() client.Store {
 
 // firstRegion is the region with which this store creates a cluster. The region and its peer have the store's id. No other region
 // or peer has that id, because the scheduler allocates all ids from one sequence.
-func (m *membership) firstRegion() region.Region {
+func (m *registration) firstRegion() region.Region {
 	id := m.dir.Identity().StoreID
 	return region.Region{ID: id, Epoch: firstEpoch, Peers: []region.Peer{{ID: id, StoreID: id}}}
 }
 
 // register registers the store and its addresses with the scheduler. See join for the result.
-func (m *membership) register(ctx context.Context) (created bool, err error) {
+func (m *registration) register(ctx context.Context) (created bool, err error) {
 	m.registered = true // even if the answer is lost
 	created, err = m.scheduler.Bootstrap(ctx, m.store(), m.firstRegion())
 	if err == nil && !created {
@@ -208,7 +209,7 @@ func (m *membership) register(ctx context.Context) (created bool, err error) {
 }
 
 // timestamp allocates a timestamp, or fails soon: a transaction can go on without it.
-func (m *membership) timestamp(ctx context.Context) (uint64, error) {
+func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	ts, err := m.scheduler.Timestamp(ctx)
@@ -216,7 +217,7 @@ func (m *membership) timestamp(ctx context.Context) (uint64, error) {
 }
 
 // deadlockDetector returns the address of the store that leads the first region. All stores use its deadlock detector.
-func (m *membership) deadlockDetector(ctx context.Context) (string, error) {
+func (m *registration) deadlockDetector(ctx context.Context) (string, error) {
 	first, _, err := m.scheduler.Region(ctx, nil)
 	if err != nil {
 		return "", err
@@ -225,7 +226,7 @@ func (m *membership) deadlockDetector(ctx context.Context) (string, error) {
 }
 
 // loadAddresses remembers the addresses of all stores, for Address, and which stores were removed.
-func (m *membership) loadAddresses(ctx context.Context) error {
+func (m *registration) loadAddresses(ctx context.Context) error {
 	stores, err := m.scheduler.AllStores(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -239,14 +240,14 @@ func (m *membership) loadAddresses(ctx context.Context) error {
 }
 
 // isRemoved reports whether a store is known to be a tombstone.
-func (m *membership) isRemoved(storeID uint64) bool {
+func (m *registration) isRemoved(storeID uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.removed[storeID]
 }
 
 // Address implements transport.Resolver. While the scheduler does not answer, it returns the last known address.
-func (m *membership) Address(ctx context.Context, storeID uint64) (string, error) {
+func (m *registration) Address(ctx context.Context, storeID uint64) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	info, err := m.scheduler.Store(ctx, storeID)

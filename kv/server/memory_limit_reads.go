@@ -1,4 +1,6 @@
-// A snapshot as one request sees it: its reads end with the request, and wait for a slot when the response becomes large (memory.go).
+// How reads obey the limit on the memory of responses (memory_limit.go). A request reads through a
+// wrapper of its snapshot, which waits for a slot when the response becomes large, and fails when
+// the request has ended.
 
 package server
 
