@@ -24,7 +24,7 @@ var (
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"*.md", "doc/*.md", "labs/handouts/*.md", "kv/*/*.md", "kv/*/*/*.md"} {
+	for _, pattern := range []string{"*.md", "doc/*.md", "doc/*/*.md", "labs/handouts/*.md", "kv/*/*.md", "kv/*/*/*.md"} {
 		paths, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, path := range paths {

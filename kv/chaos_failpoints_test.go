@@ -1,4 +1,4 @@
-// Fail points in TestChaos: stores crash, pause and fail at named points, and clients die between the phases of a commit.
+// Fail points in the chaos test: stores crash, pause and fail at named points, and clients die between the phases of a commit.
 
 package main
 

@@ -1,4 +1,4 @@
-// What happens to the cluster of TestChaos: faults of its stores, and changes of its regions.
+// What happens to the cluster of the chaos test: faults of its stores, and changes of its regions.
 
 package main
 

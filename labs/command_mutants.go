@@ -20,6 +20,7 @@ import (
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/jsonfile"
 	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/overlay"
 )
 
 func init() {
@@ -108,7 +109,10 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			entries = append(entries, wrapped)
 		}
 		if c.mechanical {
-			entries, err = mutant.Mechanical(c.root, s)
+			var tree overlay.Files
+			if tree, err = overlay.Read(c.root); err == nil {
+				entries, err = mutant.Mechanical(tree, s)
+			}
 			// Each clause needs a direct test: a failed seed says little about the mistake.
 			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
 				return c.tests == "" && (t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds")

@@ -104,7 +104,7 @@ func listRuns(w io.Writer, root string) error {
 type failedRun struct {
 	pkg   string // "./labs/tests/2aa"; empty if stage is set
 	stage course.Stage
-	test  string // "TestElections", or with a subtest "TestElections/three"
+	test  string // "TestSeeds", or with a subtest "TestSeeds/three"
 	trace string // absolute path
 	seed  uint64
 	// visualization is the path of the run's visualization, or "".

@@ -32,11 +32,11 @@ func (s Stage) InDatabase() bool { return s.Project != 6 }
 
 // Function is a function of which the learner gets a stub.
 type Function struct {
-	File string // "kv/engine/badger/read.go", from the root of the tree
+	File string // "kv/engine/badger/snapshot.go", from the root of the tree
 	Name string // "Open", or "snapshot.Get": the receiver's type without *, a dot, the name
 }
 
-// String returns "snapshot.Get in kv/engine/badger/read.go".
+// String returns "snapshot.Get in kv/engine/badger/snapshot.go".
 func (f Function) String() string { return f.Name + " in " + f.File }
 
 // Files returns the files of the stage's functions, sorted. A file belongs to one stage.
@@ -51,7 +51,7 @@ func (s Stage) Files() []string {
 
 // Test is a graded test.
 type Test struct {
-	Name           string // "TestGetSeesItsSnapshot"
+	Name           string // "TestSnapshotNeverChanges"
 	Points         int    // at least 1
 	TimeoutSeconds int    // 0: see Timeout
 	Seeded         bool   // it runs seeds: it has the flags -seed, -seeds and -replay, and labs soak runs it

@@ -15,7 +15,7 @@ import (
 //	# scenario: three
 //	0.0000 start 1 rand 8271
 //	10.3100 tick 1
-//	#        n1 PreCandidate, leader 0
+//	#        n1 pre-candidate, leader 0
 //	#        n1 sends 1->2 PreVote t1 log ends 1/0
 //	10.5210 deliver 1->2 PreVote
 //	10.5215 deliver 1->3 PreVote ~1                    the newest but one in transit

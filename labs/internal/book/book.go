@@ -217,6 +217,7 @@ type view struct {
 	Menu           []menuPart
 	Previous, Next *menuItem
 	Untranslated   bool
+	NewerOriginal  string // the URL of the English page, if that has changed since this translation
 	Content        template.HTML
 }
 
@@ -256,6 +257,9 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 		v := view{
 			Language: l, Title: c.Title, Root: root, Menu: menu(l, chapters, c, root),
 			Untranslated: l.Code != english.Code && c.File == c.Source, Content: template.HTML(content),
+		}
+		if c.File != c.Source && isOutdated(b.tree, c.Source, c.Text) {
+			v.NewerOriginal = root + c.URL
 		}
 		if i > 0 {
 			v.Previous = &menuItem{Title: chapters[i-1].Title, URL: root + l.directory() + chapters[i-1].URL}

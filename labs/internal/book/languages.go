@@ -21,6 +21,8 @@ type language struct {
 	Search       string
 	Menu         string
 	Untranslated string // shown above an English text
+	Outdated     string // shown above a translation whose English page has changed
+	Original     string // the text of the link to that page
 }
 
 // english is the language of every page without a translation.
@@ -32,5 +34,6 @@ var translations = []language{
 		Code: "zh", Name: "中文",
 		Parts:    map[string]string{partCourse: "课程", partWorks: "工作原理", partOptimizations: "性能优化", partOperating: "部署与运维", partReference: "参考"},
 		Previous: "上一页", Next: "下一页", Search: "搜索", Menu: "目录", Untranslated: "本页暂无中文版，以下为英文原文。",
+		Outdated: "英文原文已更新，本页译文可能已过时。", Original: "查看英文原文",
 	},
 }

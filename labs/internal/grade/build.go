@@ -286,7 +286,7 @@ type place struct {
 	own     map[string]bool // the files that the learner writes in this stage
 	files   map[string]bool // the names of the test files
 	logs    map[string]bool
-	stubs   map[string]string // by the text of a stub's panic: "snapshot.Get in kv/engine/badger/read.go"
+	stubs   map[string]string // by the text of a stub's panic: "snapshot.Get in kv/engine/badger/snapshot.go"
 }
 
 func newPlace(opts Options, stage course.Stage, sources *testSources) place {

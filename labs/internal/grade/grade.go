@@ -29,7 +29,7 @@ type TestResult struct {
 	Points, MaxPoints int // Points is MaxPoints if the test passed, otherwise 0
 	Outcome           Outcome
 	Message           string        // why it did not pass, without stack dumps; empty if it passed
-	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/read.go"
+	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/snapshot.go"
 	Output            string        // what the test printed, shortened
 	Duration          time.Duration // of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk

@@ -43,17 +43,18 @@ var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
 // Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check that the edits fit the reference.
 func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
-	files, err := overlay.ReadFiles(root, []string{kind.file(stage)})
+	files, err := overlay.ReadFiles(root, []string{kind.File(stage)})
 	if err != nil {
 		return nil, fmt.Errorf("read the corpus: %w", err)
 	}
 	return parseCorpus(files, kind, stage)
 }
 
-func (k Kind) file(stage course.Stage) string { return path.Join(k.dir, stage.ID+".toml") }
+// File returns the path of a stage's entries.
+func (k Kind) File(stage course.Stage) string { return path.Join(k.dir, stage.ID+".toml") }
 
 func parseCorpus(tree overlay.Files, kind Kind, stage course.Stage) ([]Entry, error) {
-	name := kind.file(stage)
+	name := kind.File(stage)
 	var corpus map[string][]Entry
 	meta, err := toml.Decode(string(tree[name]), &corpus)
 	if err != nil {

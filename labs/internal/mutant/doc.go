@@ -13,7 +13,7 @@
 //	consequence = "a reader or a crash sees half a batch"
 //	survives = "why no test can kill it"     # optional
 //	  [[mutant.edit]]
-//	  file = "kv/engine/badger/write.go"
+//	  file = "kv/engine/badger/commit.go"
 //	  old = '''text that occurs exactly once in the file'''
 //	  new = '''its replacement'''            # with whole = true in place of old: the whole file
 //

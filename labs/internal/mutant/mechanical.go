@@ -4,13 +4,10 @@ package mutant
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"go/ast"
 	"go/token"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,16 +32,12 @@ const excuses = "labs/mutants/mechanical.toml"
 //
 // Some do not compile, because a variable is no longer used: Run reports them as Broken, which says nothing about the
 // tests. A survivor shows a clause of a contract that no test checks, or code without effect.
-func Mechanical(root string, stage course.Stage) ([]Entry, error) {
-	tree, err := overlay.Read(root)
-	if err != nil {
-		return nil, err
-	}
+func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 	solution, err := starter.Solution(tree, stage)
 	if err != nil {
 		return nil, err
 	}
-	reasons, err := loadExcuses(root, stage)
+	reasons, err := loadExcuses(tree, stage)
 	if err != nil {
 		return nil, err
 	}
@@ -72,25 +65,20 @@ func Mechanical(root string, stage course.Stage) ([]Entry, error) {
 			delete(reasons, name)
 		}
 	}
-	for name := range reasons {
-		return nil, fmt.Errorf("%s excuses %q of stage %s, which does not exist: remove it", excuses, name, stage.ID)
+	if len(reasons) > 0 {
+		unused := slices.Sorted(maps.Keys(reasons))
+		return nil, fmt.Errorf("%s: the change %q of stage %s does not exist: correct or remove its excuse",
+			excuses, unused, stage.ID)
 	}
 	return entries, nil
 }
 
 // loadExcuses returns a stage's excuses, by the name of the mutant.
-func loadExcuses(root string, stage course.Stage) (map[string]string, error) {
-	data, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(excuses)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
+func loadExcuses(tree overlay.Files, stage course.Stage) (map[string]string, error) {
 	var file struct {
 		Excused []struct{ Stage, Name, Reason string }
 	}
-	if _, err := toml.Decode(string(data), &file); err != nil {
+	if _, err := toml.Decode(string(tree[excuses]), &file); err != nil {
 		return nil, fmt.Errorf("read %s: %w", excuses, err)
 	}
 	reasons := map[string]string{}

@@ -196,7 +196,9 @@ func TestMechanicalMutants(t *testing.T) {
 	root := layOut(t)
 	with := stage
 	with.Functions = []course.Function{{File: "largest/largest.go", Name: "Of"}}
-	entries, err := mutant.Mechanical(root, with)
+	tree, err := overlay.Read(root)
+	require.NoError(t, err)
+	entries, err := mutant.Mechanical(tree, with)
 	require.NoError(t, err)
 	results, err := mutant.Run(t.Context(), mutant.Options{Root: root, Stage: with, Entries: entries})
 	require.NoError(t, err)
@@ -211,14 +213,14 @@ func TestMechanicalMutants(t *testing.T) {
 }
 
 func TestExcusedMechanicalMutantMustExist(t *testing.T) {
-	root := layOut(t)
+	tree, err := overlay.Read(layOut(t))
+	require.NoError(t, err)
 	with := stage
 	with.Functions = []course.Function{{File: "largest/largest.go", Name: "Of"}}
 	excuse := func(name string) error {
 		text := fmt.Sprintf("[[excused]]\nstage = \"9a\"\nname = %q\nreason = \"equal numbers\"\n", name)
-		file := filepath.Join(root, "labs", "mutants", "mechanical.toml")
-		require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
-		_, err := mutant.Mechanical(root, with)
+		tree["labs/mutants/mechanical.toml"] = []byte(text)
+		_, err := mutant.Mechanical(tree, with)
 		return err
 	}
 	assert.NoError(t, excuse("Of: `n > largest` with >="))

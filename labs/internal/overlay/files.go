@@ -109,7 +109,12 @@ func modeOf(content []byte) fs.FileMode {
 
 // Read returns the source files of the tree at root. It skips hidden directories, bin, nested modules, and files of
 // maxSourceBytes or more.
-func Read(root string) (Files, error) {
+func Read(root string) (Files, error) { return read(root, false) }
+
+// ReadWithModules is like Read, but includes nested modules.
+func ReadWithModules(root string) (Files, error) { return read(root, true) }
+
+func read(root string, withModules bool) (Files, error) {
 	files := Files{}
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -120,7 +125,7 @@ func Read(root string) (Files, error) {
 			return err
 		}
 		if d.IsDir() {
-			return skipDir(p, rel, d.Name())
+			return skipDir(p, rel, d.Name(), withModules)
 		}
 		if !d.Type().IsRegular() {
 			return nil
@@ -158,11 +163,11 @@ func ReadFiles(root string, names []string) (Files, error) {
 // maxSourceBytes distinguishes source files from binaries.
 const maxSourceBytes = 4 << 20
 
-func skipDir(p, rel, name string) error {
+func skipDir(p, rel, name string, withModules bool) error {
 	if strings.HasPrefix(name, ".") && name != ".ci" || rel == "bin" {
 		return fs.SkipDir
 	}
-	if _, err := os.Stat(filepath.Join(p, "go.mod")); err == nil {
+	if _, err := os.Stat(filepath.Join(p, "go.mod")); err == nil && !withModules {
 		return fs.SkipDir
 	}
 	return nil

@@ -5,7 +5,6 @@
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract, and from
 //	            project 2 on is an entry point
 //	handout     the files and functions that it names exist; it names each stub and no helper, and has hints
-//	corpus      the edits of the mutants and variants fit the reference
 //	secret      no file of the stage's workspace contains the body of one of its functions
 //	starter     once for all stages to check: their packages vet with stubs, and compile with the outlines
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
@@ -33,5 +32,6 @@
 //	```console with=NAME       with the optimization NAME turned on
 //	```console mistake=NAME    with the stage's mutant NAME
 //
+// Package xref checks that the mutants and variants compile, and that the names in all pages exist.
 // Package mutant checks the graders: wrong programs must fail, and correct programs of another design must pass.
 package proof

@@ -47,7 +47,6 @@ type check struct {
 var checks = []check{
 	{"table", false, checkTable},
 	{"handout", false, checkHandout},
-	{"corpus", false, checkCorpus},
 	{"secret", false, checkSecret},
 	{"starter", false, checkStarter},
 	{"red", true, checkRed},

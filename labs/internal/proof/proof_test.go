@@ -15,21 +15,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
-	"tinykv/labs/internal/workspace"
 )
-
-// These checks are the quick ones. make proof runs all checks.
-func TestTheCourseIsSound(t *testing.T) {
-	here, err := workspace.Find(".")
-	require.NoError(t, err)
-	reference, err := here.Reference()
-	require.NoError(t, err)
-	problems, err := Run(t.Context(), Options{
-		Reference: reference, Table: course.Stages(), Logf: t.Logf, Only: []string{"table", "handout", "corpus"},
-	})
-	require.NoError(t, err)
-	assert.Empty(t, problems)
-}
 
 // small returns the course in testdata and its table.
 func small(t *testing.T) (overlay.Files, []course.Stage) {
@@ -152,11 +138,6 @@ var breakages = map[string]breakage{
 		check: "handout", stage: "1b",
 		edits: []overlay.Edit{{File: doubleText, Old: "`Double()`", New: "it"}},
 		want:  []string{"does not name Double in kv/a/double.go"},
-	},
-	"a mutant that does not fit": {
-		check: "corpus", stage: "1a",
-		edits: []overlay.Edit{{File: "labs/mutants/1a.toml", Old: "pad(0))\"\n  new", New: "pad(1))\"\n  new"}},
-		want:  []string{"off_by_one: edit of kv/a/a.go: the text occurs 0 times"},
 	},
 	"a solution in a test": {
 		check: "secret", stage: "1b",

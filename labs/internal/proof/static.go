@@ -1,4 +1,4 @@
-// The checks that only read files: table, corpus, secret.
+// The checks that only read files: table, secret.
 
 package proof
 
@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"tinykv/labs/course"
-	"tinykv/labs/internal/mutant"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
 	"tinykv/labs/internal/workspace"
@@ -103,23 +102,6 @@ func testFunctions(files overlay.Files) ([]string, error) {
 		}
 	}
 	return names, nil
-}
-
-// checkCorpus checks that the edits of all mutants and variants fit.
-func checkCorpus(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
-	for _, kind := range []mutant.Kind{mutant.Mutants, mutant.Variants} {
-		entries, err := mutant.Load(p.root, kind, s)
-		if err != nil {
-			problems = append(problems, err.Error())
-			continue
-		}
-		for _, e := range entries {
-			if _, err := overlay.Apply(p.Reference, e.Edits); err != nil {
-				problems = append(problems, fmt.Sprintf("%s: %v", e.Name, err))
-			}
-		}
-	}
-	return problems, nil
 }
 
 // minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by chance.

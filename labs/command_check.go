@@ -1,0 +1,87 @@
+// labs check: the quick check of everything that refers to the code.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/book"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/proof"
+	"tinykv/labs/internal/workspace"
+	"tinykv/labs/internal/xref"
+)
+
+func init() {
+	register(&cobra.Command{
+		Use: "check", Args: cobra.NoArgs,
+		Short: "Check that the course and the guide fit the code",
+		Long: `Check everything that refers to the code, without running it: each mutant, variant, known bug and
+starter compiles, the table of stages fits the tests, and the names and files in pages and comments exist.
+
+A translation that is out of date is a warning. make test runs this command.`,
+		RunE: runCheck,
+	})
+}
+
+func runCheck(cmd *cobra.Command, _ []string) error {
+	tree, err := readClone()
+	if err != nil {
+		return err
+	}
+	problems, err := findProblems(cmd.Context(), tree)
+	if err != nil {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	outdated, mistakes := book.CheckTranslations(os.DirFS(tree.Root))
+	for _, warning := range outdated {
+		fmt.Fprintln(out, "warning:", warning)
+	}
+	problems = append(problems, mistakes...)
+	for _, problem := range problems {
+		fmt.Fprintln(out, problem)
+	}
+	if len(problems) > 0 {
+		fmt.Fprintf(out, "\n%d problem(s). make rename renames a function together with these references.\n"+
+			"A name that belongs to another project goes into %s.\n", len(problems), xref.ForeignFile)
+		return errSilent
+	}
+	fmt.Fprintln(out, "The course and the guide fit the code.")
+	return nil
+}
+
+// readClone reads the clone around the working directory.
+func readClone() (xref.Tree, error) {
+	here, err := workspace.Find(".")
+	if err != nil {
+		return xref.Tree{}, err
+	}
+	if here.Learner {
+		return xref.Tree{}, errors.New("this command is for the authors of the course: run it in a clone of TinyKV")
+	}
+	files, err := overlay.ReadWithModules(here.Root)
+	return xref.Tree{Root: here.Root, Files: files, Stages: course.Stages()}, err
+}
+
+func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
+	problems, err := tree.Check(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reference, err := overlay.Read(tree.Root)
+	if err != nil {
+		return nil, err
+	}
+	found, err := proof.Run(ctx, proof.Options{Reference: reference, Table: tree.Stages, Only: []string{"table", "handout"}})
+	for _, p := range found {
+		problems = append(problems, p.String())
+	}
+	return problems, err
+}

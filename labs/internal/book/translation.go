@@ -1,0 +1,84 @@
+// Translations. The first line of each says which version of the English page it follows:
+//
+//	<!-- translated from README.md, version ce0e3b88092e -->
+
+package book
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+)
+
+// versionOf returns the start of the name that git gives to a text. So git can show what has
+// changed since a recorded version.
+func versionOf(text []byte) string {
+	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(text), text)))[:12]
+}
+
+var firstLine = regexp.MustCompile(`^<!-- translated from \S+, version ([0-9a-f]{12}) -->`)
+
+// followedVersion returns the version that a translation follows, or "" if it names none.
+func followedVersion(translation []byte) string {
+	if match := firstLine.FindSubmatch(translation); match != nil {
+		return string(match[1])
+	}
+	return ""
+}
+
+// isOutdated reports whether an English page has changed since it was translated.
+func isOutdated(tree fs.FS, source string, translation []byte) bool {
+	text, err := fs.ReadFile(tree, source)
+	return err != nil || followedVersion(translation) != versionOf(text)
+}
+
+// CheckTranslations returns a warning for each translation that is out of date, and a problem for
+// each other one that has lost a link, a command or a figure of its English page.
+func CheckTranslations(tree fs.FS) (warnings, problems []string) {
+	for _, dir := range pageDirs {
+		pages, _ := fs.Glob(tree, path.Join(dir, "*.md")) // the pattern is valid
+		for _, page := range pages {
+			source := original(page)
+			if source == page {
+				continue
+			}
+			translation, _ := fs.ReadFile(tree, page) // Build reports a page that can't be read
+			text, err := fs.ReadFile(tree, source)
+			switch {
+			case err != nil:
+				problems = append(problems, fmt.Sprintf("%s translates no page: %v", page, err))
+			case isOutdated(tree, source, translation):
+				warnings = append(warnings, howToUpdate(page, followedVersion(translation), versionOf(text)))
+			case !slices.Equal(untranslated(text), untranslated(translation)):
+				problems = append(problems, fmt.Sprintf("%s and %s differ in links, commands or figures:\n%q\n%q",
+					source, page, untranslated(text), untranslated(translation)))
+			}
+		}
+	}
+	return warnings, problems
+}
+
+func howToUpdate(page, followed, current string) string {
+	source := original(page)
+	return fmt.Sprintf(`%s is out of date, and the book says so. You may leave it to a translator:
+  1. See what has changed: git diff %s %s
+  2. Make the same change in %[1]s, and replace its first line by
+     <!-- translated from %[4]s, version %[5]s -->`, page, followed, source, path.Base(source), current)
+}
+
+// kept matches what a translation must keep: the targets of links, the commands, and the figures at
+// the end of a table's row.
+var kept = regexp.MustCompile(`(?m)\]\([^)]*\)|\bmake \w+( [A-Z]+=[\w./]+)+|\| [\d,–]+ \|$`)
+
+// untranslated returns the matches of kept, sorted. A link to a translation counts as a link to its
+// English page.
+func untranslated(text []byte) []string {
+	for _, l := range translations {
+		text = bytes.ReplaceAll(text, []byte("."+l.Code+".md"), []byte(".md"))
+	}
+	return slices.Sorted(slices.Values(kept.FindAllString(string(text), -1)))
+}

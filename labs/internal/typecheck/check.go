@@ -1,0 +1,156 @@
+// Check: the packages that one change reaches.
+
+package typecheck
+
+import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/types"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Visitor is called for an identifier, with its offset in bytes and the object that it names.
+type Visitor func(file string, offset int, object types.Object)
+
+// Check returns the first error that the compiler would report if changes were laid over the tree,
+// or an error that names an exported declaration that has changed. visit may be nil. Otherwise it
+// is called for each identifier of the changed files, in no particular order.
+func (m *Module) Check(changes overlay.Files, visit Visitor) error {
+	c := &check{
+		Module: m, changes: changes, visit: visit,
+		changed: map[string]bool{}, reached: map[string]bool{}, checked: map[string]*types.Package{},
+	}
+	for file := range changes {
+		if importPath, ok := m.owner[file]; ok {
+			c.changed[importPath] = true
+		}
+	}
+	for _, file := range changes.Paths() {
+		if importPath, ok := m.owner[file]; ok {
+			if _, err := c.Import(importPath); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// check is the state of one call of Check. Its maps have import paths as keys.
+type check struct {
+	*Module
+	changes overlay.Files
+	visit   Visitor
+	changed map[string]bool
+	reached map[string]bool // caches the results of reaches
+	checked map[string]*types.Package
+}
+
+// reaches reports whether a package has changed, or depends on a package that has.
+func (c *check) reaches(importPath string) bool {
+	if c.files[importPath] == nil {
+		return false // another module doesn't import this one
+	}
+	if result, known := c.reached[importPath]; known {
+		return result
+	}
+	result := c.changed[importPath]
+	for imported := range c.byPath[importPath].Imports {
+		result = result || c.reaches(imported)
+	}
+	c.reached[importPath] = result
+	return result
+}
+
+// Import implements types.Importer. A package that the change reaches can't come from export data,
+// because that refers to the types of the unchanged packages.
+func (c *check) Import(importPath string) (_ *types.Package, err error) {
+	if !c.reaches(importPath) {
+		return c.compiled.Import(importPath)
+	}
+	pkg, begun := c.checked[importPath]
+	if begun && pkg == nil {
+		return nil, errors.New("import cycle")
+	}
+	if !begun {
+		c.checked[importPath] = nil
+		c.checked[importPath], err = c.checkPackage(importPath)
+	}
+	return c.checked[importPath], err
+}
+
+func (c *check) checkPackage(importPath string) (*types.Package, error) {
+	files, declarationsChanged, err := c.syntax(importPath)
+	if err != nil {
+		return nil, err
+	}
+	var first error
+	config := types.Config{Importer: c, Error: func(err error) {
+		// An outline has errors of its own: missing bodies, and unused imports.
+		file := c.fset.Position(err.(types.Error).Pos).Filename
+		if first == nil && (declarationsChanged || c.changes.Has(file)) {
+			first = err
+		}
+	}}
+	info := &types.Info{}
+	if c.visit != nil {
+		info.Defs = map[*ast.Ident]types.Object{}
+		info.Uses = map[*ast.Ident]types.Object{}
+	}
+	pkg, _ := config.Check(importPath, c.fset, files, info) // config.Error has seen the error
+	if first != nil {
+		return nil, first
+	}
+	c.visitAll(info.Defs)
+	c.visitAll(info.Uses)
+	if !declarationsChanged {
+		return pkg, nil
+	}
+	before, err := c.compiled.Import(importPath)
+	if err != nil {
+		return nil, err
+	}
+	if name := changedExport(before, pkg); name != "" {
+		return nil, fmt.Errorf("%s.%s is exported, so other code and tests need it unchanged", pkg.Name(), name)
+	}
+	return pkg, nil
+}
+
+// syntax returns the files of a package. While no declaration has changed, the functions of the
+// unchanged files still compile, so those files are outlines.
+func (c *check) syntax(importPath string) (files []*ast.File, declarationsChanged bool, err error) {
+	var unchanged []*source
+	for _, file := range c.files[importPath] {
+		before, err := c.unchanged(file)
+		if err != nil {
+			return nil, false, err
+		}
+		if !c.changes.Has(file) {
+			unchanged = append(unchanged, before)
+			continue
+		}
+		after, err := c.parse(file, c.changes[file])
+		if err != nil {
+			return nil, false, err
+		}
+		files = append(files, after.whole)
+		declarationsChanged = declarationsChanged || after.declarations != before.declarations
+	}
+	for _, s := range unchanged {
+		if declarationsChanged {
+			files = append(files, s.whole)
+		} else {
+			files = append(files, s.outline)
+		}
+	}
+	return files, declarationsChanged, nil
+}
+
+func (c *check) visitAll(objects map[*ast.Ident]types.Object) {
+	for id, object := range objects {
+		if at := c.fset.Position(id.Pos()); object != nil && c.changes.Has(at.Filename) {
+			c.visit(at.Filename, at.Offset, object)
+		}
+	}
+}

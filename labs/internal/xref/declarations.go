@@ -1,0 +1,190 @@
+// Declarations: what a tree has, for the lookup of paths and qualified names.
+
+package xref
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+
+	"tinykv/labs/internal/overlay"
+)
+
+var (
+	pathWord = regexp.MustCompile(`^(?:\./)?([\w.-]+(?:/[\w.-]+)*/?)(?::\d+)?$`)
+	nameWord = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
+	callWord = regexp.MustCompile(`^([A-Za-z_]\w*)\(\)$`)
+)
+
+// Declarations has the files of a tree, and the names that they declare.
+type Declarations struct {
+	tree      overlay.Files
+	module    string // the path in go.mod
+	dirs      map[string]bool
+	bases     map[string]bool            // of files, without directory
+	packages  map[string]map[string]bool // by package: its top-level names
+	members   map[string]map[string]bool // by type: its methods and fields
+	all       map[string]bool            // the names of declarations, methods and fields, without package and type
+	libraries map[string]bool            // the names of imported packages outside the module: badger, context
+}
+
+// DeclarationsOf parses the Go files of a tree. It skips files with syntax errors.
+func DeclarationsOf(tree overlay.Files) *Declarations {
+	t := &Declarations{
+		tree: tree, dirs: map[string]bool{}, bases: map[string]bool{}, packages: map[string]map[string]bool{},
+		members: map[string]map[string]bool{}, all: map[string]bool{}, libraries: map[string]bool{},
+		module: modfile.ModulePath(tree["go.mod"]),
+	}
+	for name, content := range tree {
+		t.bases[path.Base(name)] = true
+		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
+			t.dirs[dir] = true
+		}
+		if !strings.HasSuffix(name, ".go") {
+			continue
+		}
+		if file, err := parser.ParseFile(token.NewFileSet(), name, content, parser.SkipObjectResolution); err == nil {
+			t.addFile(file)
+		}
+	}
+	return t
+}
+
+func put(m map[string]map[string]bool, key, value string) {
+	if m[key] == nil {
+		m[key] = map[string]bool{}
+	}
+	m[key][value] = true
+}
+
+func (t *Declarations) addFile(file *ast.File) {
+	pkg := file.Name.Name
+	for _, s := range file.Imports {
+		if p, err := strconv.Unquote(s.Path.Value); err == nil && !strings.HasPrefix(p, t.module+"/") {
+			t.libraries[path.Base(p)] = true
+		}
+	}
+	for _, d := range file.Decls {
+		switch d := d.(type) {
+		case *ast.FuncDecl:
+			t.all[d.Name.Name] = true
+			if d.Recv == nil {
+				put(t.packages, pkg, d.Name.Name)
+			} else if recv := receiverName(d); recv != "" {
+				put(t.members, recv, d.Name.Name)
+			}
+		case *ast.GenDecl:
+			for _, s := range d.Specs {
+				t.addSpec(pkg, s)
+			}
+		}
+	}
+}
+
+func (t *Declarations) addSpec(pkg string, s ast.Spec) {
+	switch s := s.(type) {
+	case *ast.ValueSpec:
+		for _, id := range s.Names {
+			put(t.packages, pkg, id.Name)
+			t.all[id.Name] = true
+		}
+	case *ast.TypeSpec:
+		put(t.packages, pkg, s.Name.Name)
+		t.all[s.Name.Name] = true
+		var fields *ast.FieldList
+		switch typ := s.Type.(type) {
+		case *ast.StructType:
+			fields = typ.Fields
+		case *ast.InterfaceType:
+			fields = typ.Methods
+		}
+		if fields == nil {
+			put(t.members, s.Name.Name, "")
+			return
+		}
+		for _, f := range fields.List {
+			for _, id := range f.Names {
+				put(t.members, s.Name.Name, id.Name)
+				t.all[id.Name] = true
+			}
+			if len(f.Names) == 0 { // an embedded type may have any method
+				put(t.members, s.Name.Name, "*")
+			}
+		}
+	}
+}
+
+func receiverName(d *ast.FuncDecl) string {
+	t := d.Recv.List[0].Type
+	for {
+		switch x := t.(type) {
+		case *ast.StarExpr:
+			t = x.X
+		case *ast.IndexExpr:
+			t = x.X
+		case *ast.IndexListExpr:
+			t = x.X
+		case *ast.Ident:
+			return x.Name
+		default:
+			return ""
+		}
+	}
+}
+
+// Has reports whether the tree declares a name: at the top of a package, as a method or as a field.
+func (t *Declarations) Has(name string) bool { return t.all[name] }
+
+// Unknown returns a problem if text looks like a path, a qualified name or a call of the tree, and the
+// tree doesn't have it. For other text it returns "": values, keys, names of the standard library.
+func (t *Declarations) Unknown(text string) string {
+	if m := pathWord.FindStringSubmatch(text); m != nil {
+		name := strings.TrimSuffix(m[1], "/")
+		top, _, below := strings.Cut(name, "/")
+		switch {
+		case t.tree.Has(name) || t.dirs[name] || !below && t.bases[name]:
+			return ""
+		case below && (t.dirs[top] || top == "cmd"):
+			if dir, symbol, ok := cutSymbol(name); ok && t.dirs[dir] {
+				return t.Unknown(path.Base(dir) + "." + symbol)
+			}
+			return fmt.Sprintf("names %s, which does not exist", name)
+		case !below && strings.HasSuffix(name, ".go"):
+			return fmt.Sprintf("names the file %s, which does not exist", name)
+		}
+	}
+	if m := nameWord.FindStringSubmatch(text); m != nil {
+		left, right := m[1], m[2]
+		pkg, isPackage := t.packages[left]
+		members, isType := t.members[left]
+		if t.libraries[left] || !isPackage && !isType || pkg[right] || members[right] || members["*"] {
+			return ""
+		}
+		return fmt.Sprintf("names %s.%s, but %s has no %s", left, right, left, right)
+	}
+	if m := callWord.FindStringSubmatch(text); m != nil && !t.all[m[1]] && !builtin[m[1]] {
+		return fmt.Sprintf("names the function %s, which does not exist", m[1])
+	}
+	return ""
+}
+
+// cutSymbol splits "kv/engine.Batch" into the directory and the name.
+func cutSymbol(name string) (dir, symbol string, ok bool) {
+	i := strings.LastIndexByte(name, '.')
+	if i < 0 || strings.Contains(name[i:], "/") {
+		return "", "", false
+	}
+	return name[:i], name[i+1:], true
+}
+
+var builtin = map[string]bool{
+	"append": true, "cap": true, "clear": true, "close": true, "copy": true, "delete": true, "len": true, "make": true,
+	"max": true, "min": true, "new": true, "panic": true, "print": true, "println": true, "recover": true, "main": true,
+}

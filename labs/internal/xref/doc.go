@@ -1,0 +1,25 @@
+// Package xref finds the references to the code that the compiler doesn't see, and keeps them right.
+//
+//	reference                                     is checked by
+//	edits of mutants, variants and known bugs     applying and type-checking them (programs.go)
+//	stubs, and the slow bodies of project 5       type-checking the starter of each stage
+//	names and files in pages, comments, failure   looking them up in the tree (names.go)
+//	messages, the corpus and the Makefile
+//
+// Check reports the references that lead nowhere; make test runs it. Rename renames a function in
+// the Go files and in all those references.
+//
+// A name of another project, such as RocksDB, looks like one of ours. foreign.txt lists those.
+//
+// # Invariants
+//
+//  1. Check reports every broken reference, not only the first one.
+//  2. Rename changes an identifier of a Go file only if the type checker says that it names the
+//     function. It returns no changes with which a Go file fails to compile.
+//  3. Rename lists the references that it can't decide, and leaves them as they are.
+//
+// # What it leaves out
+//
+// An ordinary word outside of backticks, such as "seek", is taken for English. A bare name is found
+// if any package has it.
+package xref

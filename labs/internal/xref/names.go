@@ -1,0 +1,190 @@
+// The check of names: each name of the code that a text mentions exists.
+
+package xref
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// ForeignFile lists the words that look like names of our code, and belong to other projects.
+const ForeignFile = "labs/internal/xref/foreign.txt"
+
+// vocabulary is what the tree offers to the lookup of a name.
+type vocabulary struct {
+	*Declarations
+	names    map[string]bool // identifiers, and strings that are a single word
+	words    map[string]bool // the words of strings and scripts, in lower case
+	tests    []string        // the names of tests and benchmarks
+	suffixes map[string]bool // the paths of all files, and each end of them: "raft/log.go", "log.go"
+	foreign  map[string]bool // the words of ForeignFile; true once a text has needed the word
+}
+
+var testName = regexp.MustCompile(`^(Test|Benchmark|Fuzz)[A-Z]`)
+
+func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
+	v := &vocabulary{
+		Declarations: DeclarationsOf(t.Files), names: map[string]bool{}, words: map[string]bool{},
+		suffixes: map[string]bool{}, foreign: map[string]bool{},
+	}
+	for file := range t.Files {
+		for rest, more := file, true; more; _, rest, more = strings.Cut(rest, "/") {
+			v.suffixes[rest] = true
+		}
+		if path.Ext(file) != ".md" {
+			v.add(parts[file])
+		}
+	}
+	for name := range v.all {
+		if testName.MatchString(name) {
+			v.tests = append(v.tests, name)
+		}
+	}
+	for line := range strings.Lines(string(t.Files[ForeignFile])) {
+		line, _, _ = strings.Cut(line, "#")
+		for _, name := range strings.Fields(line) {
+			v.foreign[name] = false
+		}
+	}
+	return v
+}
+
+func (v *vocabulary) add(parts []passage) {
+	for _, p := range parts {
+		switch p.kind {
+		case identifier:
+			v.names[p.text] = true
+		case literal, block:
+			v.names[strings.Trim(p.text, "\"`")] = true
+			for _, w := range p.words() {
+				v.words[strings.ToLower(w.text)] = true
+			}
+		}
+	}
+}
+
+// checkNames returns a problem for each mention of a name or a file that the tree doesn't have.
+func (t Tree) checkNames() (problems []string) {
+	parts := map[string][]passage{}
+	for file, text := range t.Files {
+		parts[file] = passages(file, text)
+	}
+	v := t.vocabulary(parts)
+	for _, file := range t.Files.Paths() {
+		if !describesThePresentCode(file) {
+			continue
+		}
+		text := t.Files[file]
+		report := func(offset int, problem string) {
+			problems = append(problems, fmt.Sprintf("%s:%d: %s", file, lineOf(text, offset), problem))
+		}
+		for _, p := range parts[file] {
+			// The failure messages of graded tests tell learners which function to look at.
+			isMessage := p.kind == literal && strings.HasPrefix(file, "labs/tests/")
+			if p.kind == prose || p.kind == inline || p.kind == block || isMessage {
+				v.checkPassage(p, text, report)
+			}
+		}
+		if path.Ext(file) == ".md" {
+			t.checkPlaces(text, report)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(v.foreign)) {
+		if !v.foreign[name] {
+			problems = append(problems, fmt.Sprintf("%s: no text needs %s: remove it", ForeignFile, name))
+		}
+	}
+	return slices.Compact(problems)
+}
+
+// describesThePresentCode reports false for the changelog, which names what is gone, for the data
+// of tests, and for generated code.
+func describesThePresentCode(file string) bool {
+	return file != "CHANGELOG.md" && !strings.Contains(file, "/testdata/") && !strings.HasSuffix(file, ".pb.go")
+}
+
+var (
+	// goFile matches the path of a Go file.
+	goFile = regexp.MustCompile(`[\w./*-]*\w\.go\b`)
+	// placeholder matches a path that stands for several: "stage*.go", "labs/tests/ID".
+	placeholder = regexp.MustCompile(`\*.*\.go|[/_](ID|NAME)\b`)
+	// bareName matches inline code that is one word, or a call.
+	bareName = regexp.MustCompile(`^([A-Za-z][a-z0-9]*)(\(.*\))?$`)
+	// selectsTests matches the text before a pattern for the names of tests.
+	selectsTests = regexp.MustCompile(`(-run|-bench|RUN|^test)[ =].*$`)
+)
+
+// checkPassage reports the unknown names in one passage of a file's text.
+func (v *vocabulary) checkPassage(p passage, text []byte, report func(offset int, problem string)) {
+	unknown := func(offset int, name, problem string) {
+		if _, listed := v.foreign[name]; listed {
+			v.foreign[name] = true
+		} else {
+			report(offset, problem)
+		}
+	}
+	for _, w := range p.words() {
+		if isCamelCase(w.text) && !v.knows(w, text) {
+			unknown(w.offset, w.text, noSuchName(w.text))
+		}
+	}
+	if strings.Contains(p.text, ".go") {
+		for _, match := range goFile.FindAllStringIndex(p.text, -1) {
+			file := strings.TrimLeft(p.text[match[0]:match[1]], "./")
+			if !v.suffixes[file] && !placeholder.MatchString(file) {
+				unknown(p.offset+match[0], file, fmt.Sprintf("names the file %s, which does not exist", file))
+			}
+		}
+	}
+	if p.kind != inline || strings.HasSuffix(p.text, ".go") || placeholder.MatchString(p.text) {
+		return
+	}
+	if problem := v.Unknown(p.text); problem != "" && !v.names[p.text] {
+		unknown(p.offset, p.text, problem)
+	} else if match := bareName.FindStringSubmatch(p.text); match != nil {
+		if name := match[1]; !v.names[name] && !v.words[strings.ToLower(name)] && !v.suffixes[name] {
+			unknown(p.offset, name, noSuchName(name))
+		}
+	}
+}
+
+func noSuchName(name string) string {
+	return fmt.Sprintf("names %s, which the code does not have", name)
+}
+
+// knows reports whether a camel-case word of text stands for something that exists.
+func (v *vocabulary) knows(w word, text []byte) bool {
+	// A text may use the plural, an error's name on the wire, or a benchmark's name in its results.
+	for _, name := range []string{w.text, strings.TrimSuffix(w.text, "s"), w.text + "Error", "Benchmark" + w.text} {
+		if v.names[name] {
+			return true
+		}
+	}
+	before := text[bytes.LastIndexByte(text[:w.offset], '\n')+1 : w.offset]
+	isFlag := bytes.HasSuffix(before, []byte(" -"))
+	if isFlag || v.libraries[qualifier(before)] {
+		return true
+	}
+	return selectsTests.Match(before) &&
+		slices.ContainsFunc(v.tests, func(test string) bool { return strings.Contains(test, w.text) })
+}
+
+// place matches "`Type.name` in `raft/log.go`", also if the file is the text of a link.
+var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([\\w/]+\\.go)`")
+
+// checkPlaces reports each name that a page places in a file that doesn't have it. This finds a
+// name that has moved, and an ordinary word that other files still have.
+func (t Tree) checkPlaces(text []byte, report func(offset int, problem string)) {
+	for _, match := range place.FindAllSubmatchIndex(text, -1) {
+		name, file := string(text[match[2]:match[3]]), string(text[match[4]:match[5]])
+		isName := func(p passage) bool { return p.kind == identifier && p.text == name }
+		if t.Files.Has(file) && !slices.ContainsFunc(goPassages(t.Files[file]), isName) {
+			report(match[0], fmt.Sprintf("names %s, which is not in %s", name, file))
+		}
+	}
+}

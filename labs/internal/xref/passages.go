@@ -1,0 +1,143 @@
+// Passages: the parts of files in which a name of the code may occur.
+
+package xref
+
+import (
+	"bytes"
+	"go/scanner"
+	"go/token"
+	"path"
+	"regexp"
+	"strings"
+)
+
+// kind says what a passage is.
+type kind int
+
+const (
+	identifier kind = iota // an identifier of a Go file
+	literal                // a string of a Go file
+	prose                  // a comment, a description, or the text of a page
+	inline                 // the text between two backticks of a page
+	block                  // a line of a page's fenced block, or of a script
+	edit                   // the old or the new text of an edit in the corpus
+)
+
+// passage is a part of a file.
+type passage struct {
+	kind   kind
+	offset int // in bytes
+	text   string
+}
+
+// passages divides a file. It returns nothing for a file of an unknown type.
+func passages(file string, text []byte) []passage {
+	switch {
+	case path.Ext(file) == ".go":
+		return goPassages(text)
+	case path.Ext(file) == ".md":
+		return split(string(text), markdownParts, prose, block, inline, skipped)
+	case path.Ext(file) == ".toml" && strings.HasPrefix(file, "labs/"):
+		return split(string(text), tomlParts, prose, edit)
+	case path.Base(file) == "Makefile" || path.Dir(file) == ".ci":
+		return []passage{{block, 0, string(text)}}
+	}
+	return nil
+}
+
+// skipped is the kind of the parts that split leaves out.
+const skipped kind = -1
+
+var (
+	// markdownParts matches the text of a fenced block, inline code, and the target of a link.
+	markdownParts = regexp.MustCompile("(?m)^ *```.*\n((?s).*?)^ *```|`([^`\n]+)`|(\\]\\([^)]*\\))")
+	// tomlParts matches the text of an edit.
+	tomlParts = regexp.MustCompile(`(?m)^ *(?:old|new) = ('''(?s:.*?)'''|"""(?s:.*?)"""|.*)`)
+)
+
+// split gives the text of the pattern's group i the kind groups[i-1], and the text between the
+// matches the kind rest.
+func split(text string, pattern *regexp.Regexp, rest kind, groups ...kind) (list []passage) {
+	end := 0
+	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
+		list = append(list, passage{rest, end, text[end:match[0]]})
+		for i, k := range groups {
+			if from, to := match[2*i+2], match[2*i+3]; from >= 0 && k != skipped {
+				list = append(list, passage{k, from, text[from:to]})
+			}
+		}
+		end = match[1]
+	}
+	return append(list, passage{rest, end, text[end:]})
+}
+
+func goPassages(text []byte) (list []passage) {
+	file := token.NewFileSet().AddFile("", -1, len(text))
+	var s scanner.Scanner
+	s.Init(file, text, nil, scanner.ScanComments)
+	for {
+		switch pos, tok, lit := s.Scan(); tok {
+		case token.EOF:
+			return list
+		case token.IDENT:
+			list = append(list, passage{identifier, file.Offset(pos), lit})
+		case token.STRING:
+			list = append(list, passage{literal, file.Offset(pos), lit})
+		case token.COMMENT:
+			list = append(list, passage{prose, file.Offset(pos), lit})
+		}
+	}
+}
+
+// word is a run of the characters that identifiers have.
+type word struct {
+	offset int // in the file
+	text   string
+}
+
+// words returns the words of a passage. In a string, "\n" and "%s" are no part of a word.
+func (p passage) words() (list []word) {
+	for i := 0; i < len(p.text); i++ {
+		if (p.kind == literal || p.kind == edit) && (p.text[i] == '\\' || p.text[i] == '%') {
+			i++
+			continue
+		}
+		start := i
+		for i < len(p.text) && isWordByte(p.text[i]) {
+			i++
+		}
+		if i > start {
+			list = append(list, word{p.offset + start, p.text[start:i]})
+			i--
+		}
+	}
+	return list
+}
+
+func isWordByte(b byte) bool { return isLower(b) || isUpper(b) || '0' <= b && b <= '9' || b == '_' }
+func isLower(b byte) bool    { return 'a' <= b && b <= 'z' }
+func isUpper(b byte) bool    { return 'A' <= b && b <= 'Z' }
+
+// isCamelCase reports whether a word can only be a name, and not English.
+func isCamelCase(word string) bool {
+	for i := 1; i < len(word); i++ {
+		if isLower(word[i-1]) && isUpper(word[i]) {
+			return !strings.Contains(word, "_") && (isLower(word[0]) || isUpper(word[0]))
+		}
+	}
+	return false
+}
+
+// qualified matches the end of a text that a qualified name continues: "raft.", "(*Replica).".
+var qualified = regexp.MustCompile(`(\w+)\)?\.$`)
+
+// qualifier returns the package, type or variable that qualifies the word after a text, or "".
+func qualifier(before []byte) string {
+	if match := qualified.FindSubmatch(before); match != nil {
+		return string(match[1])
+	}
+	return ""
+}
+
+// lineOf returns the number of the line that has an offset. The first line is 1.
+func lineOf(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
