@@ -14,8 +14,17 @@ export GOWORK = off
 PURE = /(kv/(raftstore/(command|replica|store)|raw|region|sim)|scheduler/(balance|cluster|sim|tso))(/|$$)
 export DIR FROM
 
+# The tools of the course. Their tests build and run many programs, so make proof has them, and make test doesn't.
+TOOLS = ./labs ./labs/internal/...
+
+short = $(if $(SHORT),-short)
+
+# Some systems have a NAME in the environment.
+name = $(if $(filter command line,$(origin NAME)),$(NAME))
+
 .DEFAULT_GOAL := help
-.PHONY: help play sql tidb sql-bench redis mongo orders examples redis-bench test check unit race fuzz macos readme sim transactions nodes health bugs balance placement crash failover chaos recovery backup reads snapshot interop ycsb bench start update study soak replay hunt mutants shrink variants proof book pictures proto labs FORCE
+.PHONY: help play sql start book study test redis mongo orders update soak replay hunt check unit race interop tidb fuzz \
+	macos readme examples sim bugs stress bench proof mutants variants rename pictures proto labs FORCE
 
 # labs/help.awk explains the comments that make up this list.
 help:
@@ -41,12 +50,11 @@ start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b
 book: labs ## read the course and the guide in a browser | EXPORT=site
 	@$(LABS) book $(if $(EXPORT),--export '$(EXPORT)')
 
-# Some systems have a NAME in the environment.
 study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
-	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
+	@$(LABS) study $(name) $(FLAGS)
 
-test: ## check the tree: format, vet, staticcheck, tests
-	@echo "This takes 2 to 3 minutes on two cores, and up to 12 the first time, when the dependencies are compiled."
+test: ## check the tree: make check, and make unit
+	@echo "This takes about two minutes on two cores, and up to 12 the first time, when the dependencies are compiled."
 	@$(MAKE) --no-print-directory check unit
 
 ## Applications
@@ -86,27 +94,30 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 
 ## Checks of the code
 
-check: ## format, vet and staticcheck alone
+check: ## format, vet, staticcheck, and all references to the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt these files:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	@$(MAKE) --no-print-directory labs
+	$(LABS) check
 
 # Many tests wait for timers, so more packages run at a time than there are cores. The go command starts them in the order given.
-unit: ## the short tests alone
+unit: ## the short tests of the database, and the graded tests
 	@[ "$$($(GO) env CGO_ENABLED)" = 1 ] || \
 	echo "there is no C compiler: the tests of the badger engine and of stage 1a are skipped"
-	$(GO) test -short -vet=off -timeout 40m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) ./kv ./scheduler/... ./raft/... ./...
+	$(GO) test -short -vet=off -timeout 40m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) \
+		./kv ./scheduler/... ./raft/... $$($(GO) list ./... | grep -vxF "$$($(GO) list $(TOOLS))")
 
-race: ## the tests with goroutines, under the race detector
-	$(GO) test -race -timeout 40m $$($(GO) list ./kv/... ./scheduler/... | grep -vE '$(PURE)')
+race: ## the tests with goroutines, under the race detector | SHORT=1
+	$(GO) test -race $(short) -timeout 40m $$($(GO) list ./kv/... ./scheduler/... | grep -vE '$(PURE)')
 
-interop: ## an unmodified TiKV client and go-ycsb against our server
-	cd kv/tests/interop && $(GO) test -count=1 -timeout 40m ./...
+interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1
+	cd kv/tests/interop && $(GO) test $(short) -count=1 -timeout 40m ./...
 
 tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our cluster | SHORT=1 RUN=TestName TIDB=path
 	$(GO) vet -C kv/tests/tidb .
-	$(GO) test -C kv/tests/tidb -count=1 -timeout 90m -v $(if $(SHORT),-short) -run '$(RUN)' .
+	$(GO) test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' .
 
 # A target is found by its signature. go test fuzzes only one at a time.
 fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
@@ -138,45 +149,27 @@ examples: ## the applications, also beside redis-server and mongod | FULL=1
 	$(GO) test -C examples -count=1 -timeout 60m ./mongo $(if $(FULL),-commands 40000 -transfers 2000)
 	$(GO) test -C examples -count=1 -timeout 60m ./orders $(if $(FULL),-real-time)
 
-## Faults
+## Faults and measurements
 
 sim: ## simulate clusters that crash, split and move | SEEDS=1000 SCENARIO=all
 	$(GO) test -count=1 -timeout 12h -run '^TestSeeds$(if $(SCENARIO),/^$(SCENARIO)$$)' $(if $(SCENARIO),-v) ./kv/sim -seeds $(or $(SEEDS),1000)
 	$(if $(SCENARIO),,$(GO) test -count=1 -run '^Test(InjectedBugs|PartialTrace|TraceReproduces)' ./kv/sim)
 	$(if $(SCENARIO),,$(GO) test -count=1 -run '^Test(Seeds|PartialNetworks)$$' ./raft/rafttest)
 
-transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000
-	$(GO) test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000)
-
-nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
-
-health: ## inject each fault, and see the cluster name it and heal
-	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -o '^func Test\w*' kv/node/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
-	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
-	$(GO) test -count=1 -v -run '^TestViewOfHealth' ./scheduler/node
-
 bugs: labs ## take each real bug's fix out, and find it again | BUG=name
 	@$(LABS) bugs $(if $(BUG),--name $(BUG))
 
-crash: ## kill -9 a server while it is written to | KILLS=300
-	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
+stress: ## a long test, such as NAME=chaos; without NAME, list them
+	@$(call choose,stress)
 
-failover: ## kill -9 the leader of three schedulers under load | KILLS=50
-	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./scheduler -kills $(or $(KILLS),50)
-
-chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
-	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
-
-recovery: ## lose the majority of the stores, and rebuild the regions | RUNS=100 SEED=1
-	$(GO) test -count=1 -run '^TestSurvivorOfThree' ./kv
-	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+bench: ## a measurement, such as NAME=layers; without NAME, list them
+	@$(call choose,bench)
 
 ## Checks of the course
 
-proof: labs ## graded tests must fail on stubs and pass on the reference | STAGE=1a
-	@$(LABS) proof $(STAGE)
-	$(if $(STAGE),,$(GO) test -count=1 -run '^Test(PagesFit|HuntFrom|SoakedStages|ReplayOfASoak|HangBefore)' ./labs/internal/book ./labs ./labs/internal/grade)
+proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools
+	$(if $(filter tools,$(or $(STAGE),tools)),$(GO) test -vet=off -timeout 40m $(TOOLS))
+	@$(if $(filter-out tools,$(or $(STAGE),all)),$(LABS) proof $(filter-out tools,$(STAGE)))
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)
@@ -184,42 +177,11 @@ mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 variants: labs ## correct programs of another design must pass them | STAGE=1a
 	@$(LABS) variants $(STAGE)
 
-shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
-	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
-	$(GO) test -count=1 -run '^TestBrowser' ./labs/study
+## Changing the tree
 
-## Measurements
-
-bench: ## throughput, latency and CPU of each layer, beside etcd's
-	cd kv/tests/bench && $(GO) test -run '^$$' -bench . ./...
-	cd raft/bench && $(GO) test -run '^$$' -bench . ./...
-
-redis-bench: ## redis-benchmark on three stores, beside redis-server
-	cd examples/redis && $(GO) test -timeout 40m -run '^TestBenchmarkTable$$' -table
-
-sql-bench: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, beside TiDB on its own storage | TIDB=path
-	$(GO) test -C kv/tests/tidb -timeout 40m -run '^$$' -bench . -benchtime 1x .
-
-ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32
-	cd kv/tests/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""
-
-balance: ## simulate the scheduler with 1,000 stores for two days
-	$(GO) run ./scheduler/sim --full --svg doc/pictures/balance-full.svg
-
-placement: ## latency while stores join, die and get hot (idle machine) | REGIONS=200
-	$(GO) test -count=1 -timeout 60m -v -run '^Test(ReplicasFollowTheStores|WritesSucceedWhenAZoneFails)$$' ./kv -timed -regions $(or $(REGIONS),200)
-	$(GO) test -count=1 -timeout 60m -v -run '^TestHotRegions' ./kv/node -hot
-
-reads: ## many gets of 6 MiB at once, and their memory | READS=1000
-	$(GO) test -count=1 -timeout 60m -v -run '^TestLargeReadsTake' ./kv -reads $(or $(READS),1000)
-
-snapshot: ## the memory that a large snapshot takes | MIB=256
-	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
-
-backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
-	$(GO) test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv -backup-mib $(or $(MIB),256)
-
-## Generated files
+rename: labs ## rename a function in the code, the course and the guide | FROM=raftLog.last TO=end
+	@$(if $(and $(FROM),$(TO)),,echo "say which function: make rename FROM=raftLog.last TO=end" >&2; exit 1;) \
+		$(LABS) rename '$(FROM)' '$(TO)'
 
 pictures: ## draw the pictures again; the README's needs Chromium
 	$(GO) test . -run FolderGraph -update
@@ -229,6 +191,72 @@ pictures: ## draw the pictures again; the README's needs Chromium
 
 proto: ## generate the Go code of proto/ again
 	$(GO) run ./proto/generate
+
+# choose runs the rule "$(1)/NAME" below, or lists all those rules.
+list   = awk -v verb=$(1) -f labs/help.awk Makefile
+choose = $(if $(name),grep -q '^$(1)/$(name):' Makefile || { echo "make $(1) has no NAME=$(name):"; $(list); exit 1; } >&2; \
+	$(MAKE) --no-print-directory $(1)/$(name),$(list))
+
+# The names of make stress.
+
+stress/transactions: ## simulate transactions with faults and garbage collection | SEEDS=1000
+	$(GO) test -count=1 -timeout 12h -run '^TestSnapshotIsolation$$' ./kv/sim/txntest -seeds $(or $(SEEDS),1000)
+
+stress/nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
+
+stress/health: ## inject each fault, and see the cluster name it and heal
+	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -o '^func Test\w*' kv/node/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
+	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
+	$(GO) test -count=1 -v -run '^TestViewOfHealth' ./scheduler/node
+
+stress/crash: ## kill -9 a server while it is written to | KILLS=300
+	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
+
+stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
+	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./scheduler -kills $(or $(KILLS),50)
+
+stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
+	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)
+
+stress/recovery: ## lose the majority of the stores, and rebuild the regions | RUNS=100 SEED=1
+	$(GO) test -count=1 -run '^TestSurvivorOfThree' ./kv
+	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestLossOfAMajority$$|^TestRecoveryIncludes' ./kv/node -regions 50 -runs $(or $(RUNS),20) -seed $(or $(SEED),1)
+
+stress/backup: ## back up a busy cluster and restore it: checksums, memory, rates | MIB=1024
+	$(GO) test -count=1 -timeout 90m -v -run '^TestBackupOfABusyCluster' ./kv -backup-mib $(or $(MIB),256)
+
+stress/placement: ## latency while stores join, die and get hot (idle machine) | REGIONS=200
+	$(GO) test -count=1 -timeout 60m -v -run '^Test(ReplicasFollowTheStores|WritesSucceedWhenAZoneFails)$$' ./kv -timed -regions $(or $(REGIONS),200)
+	$(GO) test -count=1 -timeout 60m -v -run '^TestHotRegions' ./kv/node -hot
+
+stress/reads: ## many gets of 6 MiB at once, and their memory | READS=1000
+	$(GO) test -count=1 -timeout 60m -v -run '^TestLargeReadsTake' ./kv -reads $(or $(READS),1000)
+
+stress/snapshot: ## the memory that a large snapshot takes | MIB=256
+	$(GO) test -count=1 -timeout 60m -v -run '^TestSnapshotMemory' ./kv -mib $(or $(MIB),256)
+
+stress/shrink: ## seeded failures must shrink, and be drawn | STAGE=2ab
+	$(GO) test -count=1 -timeout 60m -v -run '^TestFailuresShrink' ./labs/internal/mutant -shrink '^$(STAGE)'
+	$(GO) test -count=1 -run '^TestBrowser' ./labs/study
+
+# The names of make bench.
+
+bench/layers: ## throughput, latency and CPU of each layer, beside etcd's
+	cd kv/tests/bench && $(GO) test -run '^$$' -bench . ./...
+	cd raft/bench && $(GO) test -run '^$$' -bench . ./...
+
+bench/redis: ## redis-benchmark on three stores, beside redis-server
+	cd examples/redis && $(GO) test -timeout 40m -run '^TestBenchmarkTable$$' -table
+
+bench/sql: $(if $(TIDB),,bin/tidb-server) ## TiDB on three stores, beside TiDB on its own storage | TIDB=path
+	$(GO) test -C kv/tests/tidb -timeout 40m -run '^$$' -bench . -benchtime 1x .
+
+bench/ycsb: ## load three stores with go-ycsb while their regions split | MIB=1024 SPLIT=32
+	cd kv/tests/interop && $(GO) run ./ycsb -stores 3 -split-mib $(or $(SPLIT),32) -records $$(($(or $(MIB),1024) * 1024)) -workloads ""
+
+bench/balance: ## simulate the scheduler with 1,000 stores for two days
+	$(GO) run ./scheduler/sim --full --svg doc/pictures/balance-full.svg
 
 # labs is built rather than run by go run, which would add "exit status 1" to every failed test.
 labs:

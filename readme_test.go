@@ -46,7 +46,7 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 		}
 		claimed, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
 		require.NoError(t, err)
-		assert.InEpsilon(t, lines, claimed, tolerance, "%s has %d lines: put that, rounded to two digits, into README.md and README.zh.md", row[1], lines)
+		assert.InEpsilon(t, lines, claimed, tolerance, "%s has %d lines: put that, rounded to two digits, into README.md", row[1], lines)
 	}
 }
 
@@ -70,14 +70,7 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 func TestReadmeAndWorkflowNameTheGoOfTheModule(t *testing.T) {
 	version := findAll(t, `(?m)^go (\d+\.\d+)`, string(goMod))[0][1]
 	assert.Equal(t, version, findAll(t, `Go (\d+\.\d+)`, readFile(t, "README.md"))[0][1])
-	assert.Equal(t, version, findAll(t, `golang:(\S+)`, readFile(t, ".github/workflows/ci.yml"))[0][1])
-}
-
-func TestPagesNameVerbsThatMakeHas(t *testing.T) {
-	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
-	for page, text := range readPages(t) {
-		for _, found := range regexp.MustCompile("`make ([a-z]+)[ `]").FindAllStringSubmatch(text, -1) {
-			assert.True(t, strings.Contains(makefiles, "\n"+found[1]+":"), "%s: there is no make %s", page, found[1])
-		}
+	for _, workflow := range []string{"ci.yml", "long.yml"} {
+		assert.Equal(t, version, findAll(t, `golang:(\S+)`, readFile(t, ".github/workflows/"+workflow))[0][1], workflow)
 	}
 }

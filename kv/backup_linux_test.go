@@ -1,6 +1,6 @@
 // Backup and restore of real processes, with the commands that a person types.
 //
-//	make backup MIB=1024
+//	make stress NAME=backup MIB=1024
 
 package main
 
@@ -47,7 +47,7 @@ func backupAccount(i int) []byte {
 
 func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes seven stores: run make backup")
+		t.Skip("takes seven stores: run make stress NAME=backup")
 	}
 	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "backup")
 	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", *backupMiB<<10/8))

@@ -3,9 +3,9 @@
 // total must stay the same. Every call must succeed: each region has a quorum again when a fault ends.
 // Only a write may have an unknown outcome instead.
 //
-// The simulations (make sim, make nodes) cover many more faults. This test covers what they can't: processes, sockets, and a real disk.
+// The simulations (make sim, make stress NAME=nodes) cover many more faults. This test covers what they can't: processes, sockets, and a real disk.
 //
-//	make chaos ROUNDS=200
+//	make stress NAME=chaos ROUNDS=200
 
 package main
 
@@ -41,7 +41,7 @@ const (
 
 func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	if testing.Short() {
-		t.Skip("long: make chaos")
+		t.Skip("long: make stress NAME=chaos")
 	}
 	dir := t.ArtifactDir()
 	c := newClusterIn(t, dir, "--log-entries", "500")

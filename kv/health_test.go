@@ -40,7 +40,7 @@ type patient struct {
 
 func newPatient(t *testing.T, flags ...string) *patient {
 	if testing.Short() {
-		t.Skip("waits for up to a minute: make health, make race")
+		t.Skip("waits for up to a minute: make stress NAME=health, make race")
 	}
 	t.Parallel()
 	p := &patient{t: t, dir: t.TempDir()}
@@ -142,7 +142,7 @@ func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 		return cmd
 	}
 	if testing.Short() || onSmallDisk(mount).Run() != nil {
-		t.Skip("needs Linux with user namespaces, to mount a small disk: make health")
+		t.Skip("needs Linux with user namespaces, to mount a small disk: make stress NAME=health")
 	}
 	t.Parallel()
 	cmd := onSmallDisk(mount + ` && exec "$0" play`)
@@ -214,7 +214,7 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 
 func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for 14 seconds: make health, make race")
+		t.Skip("waits for 14 seconds: make stress NAME=health, make race")
 	}
 	t.Parallel()
 	c := newCommand(t, "play")

@@ -14,7 +14,7 @@ import (
 
 func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the scheduler waits for 20 s of silence: run make recovery")
+		t.Skip("the scheduler waits for 20 s of silence: run make stress NAME=recovery")
 	}
 	c := newCluster(t, slowTicks)
 	kv, first := connect(t, c.SchedulerAddr()), leader(t, c)

@@ -31,7 +31,7 @@ const placementLimit = 5 * time.Minute
 
 func TestReplicasFollowTheStores(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes a minute: make placement, make race")
+		t.Skip("takes a minute: make stress NAME=placement, make race")
 	}
 	cfg := play.Config{Dir: t.TempDir(), Stores: 3, Program: program}
 	cfg.Balance.DownAfter = 20 * time.Second // the least that the scheduler accepts

@@ -1,6 +1,6 @@
 // The memory that a large snapshot takes, in the store that sends it and in the one that receives it.
 //
-//	make snapshot MIB=256
+//	make stress NAME=snapshot MIB=256
 
 package main
 
@@ -30,7 +30,7 @@ const maxSnapshotMemory = 128 // MiB
 
 func TestSnapshotMemory(t *testing.T) {
 	if *snapshotMiB == 0 {
-		t.Skip("takes a minute: run make snapshot")
+		t.Skip("takes a minute: run make stress NAME=snapshot")
 	}
 	c := newCluster(t)
 	kv, random := connect(t, c.SchedulerAddr()), rand.New(rand.NewPCG(*seed, 5))

@@ -1,16 +1,30 @@
-# Lists the verbs of a Makefile, for the clone and for a workspace. It reads two kinds of line:
+# Lists the verbs of a Makefile, for the clone and for a workspace. It reads three kinds of line:
 #
 #	## A heading
 #	verb: prerequisites ## what it does | OPTION=example OTHER=example
+#	verb/name: prerequisites ## what "make verb NAME=name" does | OPTION=example
+#
+# With -v verb=stress, it lists the names of that verb instead.
 
-/^## / { printf "%s%s\n", groups++ ? "\n" : "", substr($0, 4) }
-
-/^[a-z0-9%-]+:.* ## / {
-	verb = substr($0, 1, index($0, ":") - 1)
-	sub(/%/, stage ? stage : "1a", verb)
+# Prints one command, with its description in the column after width, and its options where they fit.
+function show(command, width,    part, line) {
 	split(substr($0, index($0, " ## ") + 4), part, / \| /)
-	line = sprintf("  make %-11s%s", verb, part[1])
+	line = sprintf("  %-" (width - 3) "s %s", command, part[1])
 	if (part[2] == "") print line
 	else if (length(line part[2]) <= 77) print line " [" part[2] "]"
-	else printf "%s\n%18s[%s]\n", line, "", part[2]
+	else printf "%s\n%" width "s[%s]\n", line, "", part[2]
+}
+
+{ target = substr($0, 1, index($0, ":") - 1) }
+
+!verb && /^## / { printf "%s%s\n", groups++ ? "\n" : "", substr($0, 4) }
+
+!verb && /^[a-z0-9%-]+:.* ## / {
+	sub(/%/, stage ? stage : "1a", target)
+	show("make " target, 18)
+}
+
+verb && index(target, verb "/") == 1 && / ## / {
+	if (!names++) print "make " verb " NAME=..."
+	show(substr(target, length(verb) + 2), 16)
 }

@@ -91,7 +91,7 @@ func TestLeadersFollowThePolicyOfAStore(t *testing.T) {
 // Two regions are too few for a move that evens out bytes or leaders. So only their load can make the balancer separate them.
 func TestHotRegionsMoveApart(t *testing.T) {
 	if !*hotFlag {
-		t.Skip("takes a minute: make placement")
+		t.Skip("takes a minute: make stress NAME=placement")
 	}
 	for name, replicas := range map[string]int{"reads": 3, "writes": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -40,7 +40,7 @@ const faultTime = noticeLimit + 5*time.Second
 
 func skipIfShort(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes seconds: make health")
+		t.Skip("takes seconds: make stress NAME=health")
 	}
 }
 

@@ -1,7 +1,7 @@
 // The loss of a majority, on whole nodes: five stores lose three while regions split, merge and move. The recovery is interrupted,
 // and stores lose power during it.
 //
-//	make recovery RUNS=100
+//	make stress NAME=recovery RUNS=100
 
 package node
 
@@ -77,7 +77,7 @@ func TestLossOfAMajority(t *testing.T) {
 // An administrator may well start the new stores before typing yes. A plan without them would give their keys a second region.
 func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes a second: make recovery")
+		t.Skip("takes a second: make stress NAME=recovery")
 	}
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.other.takeDown(forGood, (*process).kill)

@@ -1,7 +1,7 @@
 // The simulation of whole nodes: real clients use a virtual cluster while it suffers random faults. Then the cluster must recover,
 // and what the clients saw must be linearizable and isolated. doc/whole-nodes.md says what is simulated and what replays.
 //
-//	make nodes RUNS=1000
+//	make stress NAME=nodes RUNS=1000
 
 package node
 

@@ -197,7 +197,7 @@ func TestAnotherSchedulerTakesOver(t *testing.T) {
 
 func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for two rounds of checks: make health")
+		t.Skip("waits for two rounds of checks: make stress NAME=health")
 	}
 	configs := group(t)
 	nodes := startAll(t, configs)

@@ -2,7 +2,7 @@
 //
 //	make tidb              all tests
 //	make tidb SHORT=1      smaller ones, without Lightning and BR
-//	make sql-bench         measurements, beside TiDB on unistore, its own storage in one process
+//	make bench NAME=sql         measurements, beside TiDB on unistore, its own storage in one process
 //
 // Each cluster of a test is a "make sql" that reads from a pipe, so the tests kill stores as a person does. With TIDB=path they use that
 // server, and the programs tidb-lightning and br beside it.

@@ -27,7 +27,7 @@ var (
 // calls. Each shrunk trace must pass with the reference. The pages stay in .labs/shrunk.
 func TestFailuresShrink(t *testing.T) {
 	if *shrinkStages == "" {
-		t.Skip("takes minutes: make shrink")
+		t.Skip("takes minutes: make stress NAME=shrink")
 	}
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)

@@ -116,7 +116,7 @@ func unpack(file string) (overlay.Files, error) {
 // IsHandedOut reports whether a workspace gets the file. Mutants, variants and the tests of labs itself contain solutions, so
 // they are left out. So is what belongs to the clone's README and to contributors.
 func IsHandedOut(name string) bool {
-	for _, prefix := range []string{"labs/bugs/", "labs/mutants/", "labs/variants/", ".ci/", ".github/", "README.", "readme_", "CONTRIBUTING."} {
+	for _, prefix := range []string{"labs/bugs/", "labs/mutants/", "labs/variants/", ".ci/", ".github/", "README.", "readme_", "makefile_", "CONTRIBUTING."} {
 		if strings.HasPrefix(name, prefix) {
 			return false
 		}
