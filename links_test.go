@@ -20,7 +20,9 @@ var (
 	testLink = regexp.MustCompile("\\[`(Test\\w+)`\\]\\(([^)]+)\\)")
 )
 
-// readPages returns the text of each page of the guide and of the course, by its path.
+// readPages returns the text of each page of the guide and of the course, by its path. It leaves out
+// translations: one that is up to date has the links and commands of its English page (labs check),
+// and one that is out of date must not fail a test.
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
@@ -28,6 +30,9 @@ func readPages(t *testing.T) map[string]string {
 		paths, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, path := range paths {
+			if strings.HasSuffix(path, ".zh.md") {
+				continue
+			}
 			text, err := os.ReadFile(path)
 			require.NoError(t, err)
 			pages[path] = string(text)

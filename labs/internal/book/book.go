@@ -58,9 +58,10 @@ type chapter struct {
 	Part   string // heading in the menu, in English: empty for the first page
 
 	// In one language:
-	File  string // Source, or its translation
-	Text  []byte
-	Title string
+	File     string // Source, or its translation
+	Text     []byte
+	Title    string
+	Outdated bool // Source has changed since it was translated
 }
 
 // builder collects the site.
@@ -244,6 +245,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 			return err
 		}
 		c.Title = title(c.Text)
+		c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
 	}
 	var index []entry
 	for i, c := range chapters {
@@ -258,7 +260,7 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 			Language: l, Title: c.Title, Root: root, Menu: menu(l, chapters, c, root),
 			Untranslated: l.Code != english.Code && c.File == c.Source, Content: template.HTML(content),
 		}
-		if c.File != c.Source && isOutdated(b.tree, c.Source, c.Text) {
+		if c.Outdated {
 			v.NewerOriginal = root + c.URL
 		}
 		if i > 0 {

@@ -74,6 +74,8 @@ func (b *builder) target(link string, c chapter, l language) string {
 	root := strings.Repeat("../", strings.Count(l.directory()+c.URL, "/"))
 	info, err := fs.Stat(b.tree, source)
 	switch {
+	case err != nil && c.Outdated:
+		return root + c.URL // the English page has the present links
 	case err != nil:
 		b.problem("%s links to %s, which doesn't exist", c.File, link)
 		return link

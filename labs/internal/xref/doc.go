@@ -21,5 +21,6 @@
 // # What it leaves out
 //
 // An ordinary word outside of backticks, such as "seek", is taken for English. A bare name is found
-// if any package has it.
+// if any package has it. Rename doesn't follow the symbolic link by which two modules of kv/tests
+// import kv/sys/launcher.
 package xref

@@ -37,7 +37,7 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 			v.suffixes[rest] = true
 		}
 		if path.Ext(file) != ".md" {
-			v.add(parts[file])
+			v.add(file, parts[file])
 		}
 	}
 	for name := range v.all {
@@ -54,13 +54,17 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 	return v
 }
 
-func (v *vocabulary) add(parts []passage) {
+func (v *vocabulary) add(file string, parts []passage) {
+	// The strings of the product are names too: keys of JSON, commands. Those in labs refer to names.
+	stringsAreNames := !strings.HasPrefix(file, "labs/")
 	for _, p := range parts {
 		switch p.kind {
 		case identifier:
 			v.names[p.text] = true
 		case literal, block:
-			v.names[strings.Trim(p.text, "\"`")] = true
+			if stringsAreNames {
+				v.names[strings.Trim(p.text, "\"`")] = true
+			}
 			for _, w := range p.words() {
 				v.words[strings.ToLower(w.text)] = true
 			}
@@ -76,7 +80,7 @@ func (t Tree) checkNames() (problems []string) {
 	}
 	v := t.vocabulary(parts)
 	for _, file := range t.Files.Paths() {
-		if !describesThePresentCode(file) {
+		if !describesThePresentCode(file) || isTranslation(file) {
 			continue
 		}
 		text := t.Files[file]
@@ -107,6 +111,9 @@ func (t Tree) checkNames() (problems []string) {
 func describesThePresentCode(file string) bool {
 	return file != "CHANGELOG.md" && !strings.Contains(file, "/testdata/") && !strings.HasSuffix(file, ".pb.go")
 }
+
+// isTranslation reports whether a page is a translation. It may be out of date without failing a check.
+func isTranslation(file string) bool { return strings.HasSuffix(file, ".zh.md") }
 
 var (
 	// goFile matches the path of a Go file.
@@ -170,7 +177,8 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 	if isFlag || v.libraries[qualifier(before)] {
 		return true
 	}
-	return selectsTests.Match(before) &&
+	isPartOfName := selectsTests.Match(before) || bytes.HasPrefix(text[w.offset+len(w.text):], []byte("…"))
+	return isPartOfName &&
 		slices.ContainsFunc(v.tests, func(test string) bool { return strings.Contains(test, w.text) })
 }
 

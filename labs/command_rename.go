@@ -1,0 +1,52 @@
+// labs rename: a new name for a function, everywhere.
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+func init() {
+	register(&cobra.Command{
+		Use: "rename FUNCTION NAME", Args: cobra.ExactArgs(2),
+		Short: "Rename a function in the code, the course and the guide",
+		Long: `Rename a function or a method: in the Go files and their comments, in the mutants, variants and known bugs, in
+the table of stages, and in the handouts and the guide.
+
+FUNCTION is as much of the full name as tells it from others: last, raftLog.last or raft.raftLog.last. If an interface
+has the method, then the interface and the other methods of that name and type change too.
+
+Nothing is written if the code would not compile. If other things have the same name, a page may not say which one
+it means. The command lists those places, and leaves them to you.`,
+		Example: "  go run ./labs rename raftLog.last lastIndex",
+		RunE:    runRename,
+	})
+}
+
+func runRename(cmd *cobra.Command, args []string) error {
+	tree, err := readClone()
+	if err != nil {
+		return err
+	}
+	renaming, err := tree.Rename(cmd.Context(), args[0], args[1])
+	if err != nil {
+		return err
+	}
+	if err := renaming.Changes.WriteTo(tree.Root); err != nil {
+		return fmt.Errorf("the rename is incomplete, see git diff: %w", err)
+	}
+	out := cmd.OutOrStdout()
+	list := func(heading string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(out, "%s\n  %s\n", heading, strings.Join(slices.Compact(lines), "\n  "))
+		}
+	}
+	list("Renamed to "+args[1]+":", renaming.Functions)
+	list("Changed files:", renaming.Changes.Paths())
+	list("Unchanged, because they may mean something else of that name. Please read them:", renaming.Undecided)
+	return nil
+}

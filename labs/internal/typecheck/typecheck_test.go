@@ -1,0 +1,96 @@
+package typecheck
+
+import (
+	"go/types"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Package top imports low directly, and through middle.
+var tree = overlay.Files{
+	"go.mod": []byte("module m\n\ngo 1.26\n"),
+	"low/a.go": []byte(`package low
+
+import "strings"
+
+type Value struct{ N, hidden int }
+
+func Make(n int) Value { return Value{N: double(n)} }
+
+func double(n int) int { return 2 * len(strings.Repeat("x", n)) }
+`),
+	"low/b.go":         []byte("package low\n\nimport \"os\"\n\nfunc other() int { return double(len(os.Args)) }\n"),
+	"middle/middle.go": []byte("package middle\n\nimport \"m/low\"\n\nfunc Get() low.Value { return low.Make(1) }\n"),
+	"top/top.go": []byte(`package top
+
+import (
+	"m/low"
+	"m/middle"
+)
+
+func Get() low.Value { return middle.Get() }
+`),
+}
+
+func load(t *testing.T, tree overlay.Files) (*Module, error) {
+	t.Helper()
+	root := t.TempDir()
+	require.NoError(t, tree.WriteTo(root))
+	return Load(t.Context(), root, tree)
+}
+
+func TestCheckAgreesWithTheCompiler(t *testing.T) {
+	module, err := load(t, tree)
+	require.NoError(t, err)
+	inLow := func(old, new string) overlay.Edit { return overlay.Edit{File: "low/a.go", Old: old, New: new} }
+	for name, c := range map[string]struct {
+		edits []overlay.Edit
+		want  string // a part of the error; "" if the change compiles
+	}{
+		"another body":         {[]overlay.Edit{inLow("2 *", "3 *")}, ""},
+		"a renamed parameter":  {[]overlay.Edit{inLow("n int) Value", "k int) Value"), inLow("double(n)", "double(k)")}, ""},
+		"a private field less": {[]overlay.Edit{inLow("N, hidden", "N")}, ""},
+		"an unknown function":  {[]overlay.Edit{inLow("double(n)", "triple(n)")}, "low/a.go:7:42: undefined: triple"},
+		"a syntax error":       {[]overlay.Edit{inLow("2 *", "2 * )")}, "low/a.go:9"},
+		"an unused import":     {[]overlay.Edit{inLow(`len(strings.Repeat("x", n))`, "n")}, `"strings" imported and not used`},
+		"a caller in another file": {
+			[]overlay.Edit{inLow("func double", "func twice"), inLow("double(n)", "twice(n)")}, "low/b.go:5:27: undefined: double",
+		},
+		"a changed export": {[]overlay.Edit{inLow("Make(n int)", "Make(n, _ int)")}, "low.Make is exported"},
+		"a removed field":  {[]overlay.Edit{inLow("N, hidden", "hidden"), inLow("N: ", "")}, "low.Value.N is exported"},
+		"a new export, used across an unchanged package": {[]overlay.Edit{
+			inLow("func double", "func (v Value) Same() Value { return v }\n\nfunc double"),
+			{File: "top/top.go", Old: "middle.Get()", New: "middle.Get().Same()"},
+		}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			changes, err := overlay.Apply(tree, c.edits)
+			require.NoError(t, err)
+			if err := module.Check(changes, nil); c.want == "" {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorContains(t, err, c.want)
+			}
+		})
+	}
+}
+
+func TestVisitorGetsTheIdentifiersOfChangedFiles(t *testing.T) {
+	module, err := load(t, tree)
+	require.NoError(t, err)
+	const text = "package low\n\nvar x = double\n"
+	got := map[int]string{}
+	require.NoError(t, module.Check(overlay.Files{"low/b.go": []byte(text)}, func(file string, offset int, object types.Object) {
+		got[offset] = file + " " + object.Name()
+	}))
+	assert.Equal(t, map[int]string{17: "low/b.go x", 21: "low/b.go double"}, got)
+}
+
+func TestModuleThatDoesNotCompileIsAnError(t *testing.T) {
+	_, err := load(t, overlay.Files{"low/b.go": []byte("package low\n\nvar x int = \"\"\n")}.Over(tree))
+	assert.ErrorContains(t, err, "m/low does not compile")
+}

@@ -1,0 +1,241 @@
+// Mentions: whether a word means the function that is renamed.
+//
+// The type checker decides for identifiers. Edits of the corpus, slow bodies and many hints quote
+// code, so they follow the identifier whose surroundings they repeat. Other mentions follow their
+// qualifier, or the package that their file is about.
+
+package xref
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// mention is one occurrence of the old name.
+type mention struct {
+	file   string
+	text   []byte // of the file
+	offset int
+	kind   kind
+}
+
+// before returns the text of the mention's line, up to the mention.
+func (m mention) before() []byte {
+	return m.text[bytes.LastIndexByte(m.text[:m.offset], '\n')+1 : m.offset]
+}
+
+// String returns the place of the mention, and the text around it.
+func (m mention) String() string {
+	const reach = 40 // bytes
+	before := m.before()
+	after, _, _ := bytes.Cut(m.text[m.offset:], []byte("\n"))
+	around := string(before[max(0, len(before)-reach):]) + string(after[:min(len(after), reach)])
+	return fmt.Sprintf("%s:%d: %s", m.file, lineOf(m.text, m.offset), strings.ToValidUTF8(strings.TrimSpace(around), ""))
+}
+
+type verdict int
+
+const (
+	undecided verdict = iota
+	yes
+	no
+)
+
+// position is an offset in a file of the tree.
+type position struct {
+	file   string
+	offset int
+}
+
+// renamer decides about the mentions of one name.
+type renamer struct {
+	Tree
+	name     string
+	targets  map[function]bool
+	uses     []use // in the tree and in its programs
+	resolved map[position]function
+}
+
+func newRenamer(t Tree, name string, targets map[function]bool, inTree, inPrograms []use) *renamer {
+	r := &renamer{Tree: t, name: name, targets: targets, uses: slices.Concat(inTree, inPrograms), resolved: map[position]function{}}
+	for _, u := range inTree {
+		r.resolved[position{u.file, u.offset}] = u.function
+	}
+	return r
+}
+
+func (r *renamer) decide(m mention) verdict {
+	if f, ok := r.resolved[position{m.file, m.offset}]; ok {
+		return r.agree([]use{{function: f}})
+	}
+	if m.kind == edit {
+		return r.agree(closest(m, r.name, r.usesIn([]string{editedFile(m)})))
+	}
+	if declaration, ok := r.documented(m); ok {
+		return r.agree([]use{{function: declaration}})
+	}
+	if !r.isCode(m) {
+		return no
+	}
+	if r.agree(r.uses) == yes {
+		return yes // nothing else has this name
+	}
+	nearby := r.usesIn(r.subjects(m))
+	if len(nearby) == 0 {
+		nearby = r.uses
+	}
+	if q := qualifier(m.before()); q != "" {
+		for _, uses := range [][]use{nearby, r.uses} {
+			if named := qualifiedBy(q, uses); len(named) > 0 {
+				return r.agree(named)
+			}
+		}
+	}
+	if v := r.agree(nearby); v != undecided {
+		return v
+	}
+	return r.agree(closest(m, r.name, nearby))
+}
+
+// agree returns yes if all uses name a target, no if none does, and otherwise undecided.
+func (r *renamer) agree(uses []use) verdict {
+	some := slices.ContainsFunc(uses, func(u use) bool { return r.targets[u.function] })
+	other := slices.ContainsFunc(uses, func(u use) bool { return !r.targets[u.function] })
+	switch {
+	case some && !other:
+		return yes
+	case other && !some:
+		return no
+	}
+	return undecided
+}
+
+// isCode reports whether a mention is a name, and not a word of English.
+func (r *renamer) isCode(m mention) bool {
+	before, after := m.before(), m.text[m.offset+len(r.name):]
+	isCall := bytes.HasPrefix(after, []byte("("))
+	isDocLink := bytes.HasSuffix(before, []byte("[")) && bytes.HasPrefix(after, []byte("]")) && path.Ext(m.file) == ".go"
+	if bytes.HasPrefix(after, []byte(".go")) || bytes.HasSuffix(before, []byte("/")) {
+		return false // a part of a path
+	}
+	return isCamelCase(r.name) || m.kind == identifier || m.kind == inline || isCall || isDocLink ||
+		qualifier(before) != "" || r.beginsAnEntry(m)
+}
+
+// entryStart matches the text before a function's name in the table of stages, or in an excuse for
+// a mechanical mutant.
+var entryStart = regexp.MustCompile(`(\.go", |^\s+|^name = )"$`)
+
+func (r *renamer) beginsAnEntry(m mention) bool {
+	isTable := path.Dir(m.file) == "labs/course" || m.file == "labs/mutants/mechanical.toml"
+	return isTable && entryStart.Match(m.before())
+}
+
+// docComment matches the rest of a doc comment after its first word, and the declaration below it,
+// up to the declared name.
+var docComment = regexp.MustCompile(`^.*\n(?:\s*//.*\n)*\s*(?:func (?:\([^)]*\) )?|type |var |const )?`)
+
+// documented returns what a comment describes, if the mention is the first word of that comment.
+func (r *renamer) documented(m mention) (function, bool) {
+	if m.kind != prose || string(bytes.TrimSpace(m.before())) != "//" {
+		return function{}, false
+	}
+	f, ok := r.resolved[position{m.file, m.offset + len(docComment.Find(m.text[m.offset:]))}]
+	return f, ok
+}
+
+var (
+	editedFileKey = regexp.MustCompile(`(?m)^\s*file = "(.*)"`)
+	// stageKey matches the id of a stage in the table of stages, and in an excuse.
+	stageKey = regexp.MustCompile(`(?:\bID:\s+|stage = )"(\w+)"`)
+)
+
+// lastMatch returns the group of the last match of a pattern before a mention, or "".
+func lastMatch(pattern *regexp.Regexp, m mention) string {
+	matches := pattern.FindAllSubmatch(m.text[:m.offset], -1)
+	if len(matches) == 0 {
+		return ""
+	}
+	return string(matches[len(matches)-1][1])
+}
+
+func editedFile(m mention) string { return lastMatch(editedFileKey, m) }
+
+// subjects returns the directories of the packages that the text around a mention is about.
+func (r *renamer) subjects(m mention) []string {
+	dirs := []string{path.Dir(m.file)}
+	if !strings.HasPrefix(m.file, "labs/") {
+		return dirs
+	}
+	ids := []string{strings.TrimSuffix(path.Base(m.file), path.Ext(m.file)), path.Base(path.Dir(m.file)), lastMatch(stageKey, m)}
+	for _, s := range r.Stages {
+		if slices.Contains(ids, s.ID) {
+			if path.Dir(m.file) != s.TestDir {
+				dirs = nil
+			}
+			for _, file := range s.Files() {
+				dirs = append(dirs, path.Dir(file))
+			}
+		}
+	}
+	return dirs
+}
+
+// usesIn returns the uses in some files or directories.
+func (r *renamer) usesIn(places []string) (uses []use) {
+	for _, u := range r.uses {
+		if slices.Contains(places, u.file) || slices.Contains(places, path.Dir(u.file)) {
+			uses = append(uses, u)
+		}
+	}
+	return uses
+}
+
+// qualifiedBy returns the uses of the functions that a type or a package has.
+func qualifiedBy(qualifier string, uses []use) (named []use) {
+	for _, u := range uses {
+		if f := u.function; f.receiver == qualifier || f.receiver == "" && f.packageName == qualifier {
+			named = append(named, u)
+		}
+	}
+	return named
+}
+
+// minQuoteBytes is how much a mention must share with the surroundings of an identifier to count as
+// a quote of it. A dot and a parenthesis are not enough.
+const minQuoteBytes = 3
+
+// closest returns the uses whose surrounding text is most like that of a mention. It returns all
+// uses if the mention quotes none.
+func closest(m mention, name string, uses []use) []use {
+	best, longest := uses, minQuoteBytes-1
+	for _, u := range uses {
+		shared := commonSuffix(m.text[:m.offset], u.text[:u.offset]) +
+			commonPrefix(m.text[m.offset+len(name):], u.text[u.offset+len(name):])
+		if shared > longest {
+			best, longest = nil, shared
+		}
+		if shared == longest && shared >= minQuoteBytes {
+			best = append(best, u)
+		}
+	}
+	return best
+}
+
+func commonPrefix(a, b []byte) (n int) {
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+func commonSuffix(a, b []byte) (n int) {
+	for n < len(a) && n < len(b) && a[len(a)-1-n] == b[len(b)-1-n] {
+		n++
+	}
+	return n
+}

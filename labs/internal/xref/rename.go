@@ -1,0 +1,144 @@
+// Rename: a new name for a function, in the code and in every text that refers to it.
+
+package xref
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"go/format"
+	"go/token"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/modfile"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Renaming is the result of Rename.
+type Renaming struct {
+	Functions []string      // the function, and the methods that an interface ties to it
+	Changes   overlay.Files // the new content of each file that changes
+	Undecided []string      // "file:line: text" of each mention that may mean the function, and is unchanged
+}
+
+// Rename returns the changes that give a function or a method another name. It writes nothing.
+//
+// from is the end of the function's full name, as much as tells it from others: "last",
+// "raftLog.last" or "raft.raftLog.last". to is the new name alone. It is an error if from fits no
+// function or several, or if the Go files don't compile, with the old name or with the new one.
+func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
+	name := from[strings.LastIndex(from, ".")+1:]
+	if !token.IsIdentifier(name) || !token.IsIdentifier(to) || name == to {
+		return nil, fmt.Errorf("can't rename %q to %q: give a function such as raftLog.last, and a new name without a dot", from, to)
+	}
+	uses, err := t.usesInTree(ctx, name, nil)
+	if err != nil {
+		return nil, fmt.Errorf("the code must compile before a rename: %w", err)
+	}
+	targets, err := t.findTargets(from, uses)
+	if err != nil {
+		return nil, err
+	}
+	quoted, err := t.usesInPrograms(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	r := newRenamer(t, name, targets, uses, quoted)
+	result := &Renaming{Changes: overlay.Files{}}
+	for f := range targets {
+		result.Functions = append(result.Functions, f.String())
+	}
+	slices.Sort(result.Functions)
+	for _, file := range t.Files.Paths() {
+		if err := r.renameIn(file, to, result); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := t.usesInTree(ctx, to, result.Changes); err != nil {
+		return nil, fmt.Errorf("nothing was renamed, because the code would not compile with the name %s: %w", to, err)
+	}
+	return result, nil
+}
+
+// findTargets returns the function that from names, with the methods that must change with it.
+func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
+	declared := map[function]bool{}
+	matches := map[string]function{}
+	for _, u := range uses {
+		if !u.declares || u.function.name == "" {
+			continue
+		}
+		declared[u.function] = true
+		if full := "/" + u.function.String(); strings.HasSuffix(full, "."+from) || strings.HasSuffix(full, "/"+from) {
+			matches[u.function.String()] = u.function
+		}
+	}
+	names := slices.Sorted(maps.Keys(matches))
+	if len(names) == 0 {
+		return nil, fmt.Errorf("there is no function or method %s", from)
+	}
+	targets := tiedMethods(matches[names[0]], declared)
+	if slices.ContainsFunc(names, func(name string) bool { return !targets[matches[name]] }) {
+		list := strings.ReplaceAll("\n"+strings.Join(names, "\n"), "\n"+modfile.ModulePath(t.Files["go.mod"])+"/", "\n")
+		return nil, fmt.Errorf("%s fits several functions. Name one of them:%s", from, list)
+	}
+	return targets, nil
+}
+
+// tiedMethods returns f, and if an interface has a method like f, all methods like f. Otherwise a
+// type would silently cease to implement that interface.
+func tiedMethods(f function, declared map[function]bool) map[function]bool {
+	alike := map[function]bool{}
+	hasInterface := false
+	for other := range declared {
+		visible := token.IsExported(f.name) || other.importPath == f.importPath
+		if visible && f.receiver != "" && other.receiver != "" && other.signature == f.signature {
+			alike[other] = true
+			hasInterface = hasInterface || other.ofInterface
+		}
+	}
+	if hasInterface {
+		return alike
+	}
+	return map[function]bool{f: true}
+}
+
+// renameIn adds the changes of one file to result.
+func (r *renamer) renameIn(file, to string, result *Renaming) error {
+	text := r.Files[file]
+	if !describesThePresentCode(file) && path.Ext(file) != ".go" || !bytes.Contains(text, []byte(r.name)) {
+		return nil
+	}
+	var renamed []byte
+	end := 0
+	for _, p := range passages(file, text) {
+		for _, w := range p.words() {
+			if w.text != r.name {
+				continue
+			}
+			switch m := (mention{file, text, w.offset, p.kind}); r.decide(m) {
+			case yes:
+				renamed = append(append(renamed, text[end:w.offset]...), to...)
+				end = w.offset + len(r.name)
+			case undecided:
+				result.Undecided = append(result.Undecided, m.String())
+			}
+		}
+	}
+	if end == 0 {
+		return nil
+	}
+	renamed = append(renamed, text[end:]...)
+	if path.Ext(file) == ".go" {
+		var err error
+		if renamed, err = format.Source(renamed); err != nil {
+			return fmt.Errorf("format %s: %w", file, err)
+		}
+	}
+	result.Changes[file] = renamed
+	return nil
+}
