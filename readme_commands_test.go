@@ -77,7 +77,7 @@ func TestReadmeCommandsRun(t *testing.T) {
 			continue
 		}
 		if command == "make test" { // CI has just run it
-			assert.Contains(t, readFile(t, ".ci/run"), "\nmake test\n")
+			assert.Contains(t, readFile(t, ".ci/run"), "\nstep make test\n")
 			continue
 		}
 		cmd := script(t, dir, command)

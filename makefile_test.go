@@ -1,0 +1,81 @@
+// The verbs of make: their list is short and readable, the pages name only those, and CI runs the checks.
+
+package tinykv_test
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// runMake runs make as a person would, and returns what it prints.
+func runMake(t *testing.T, args ...string) (string, error) {
+	cmd := exec.CommandContext(t.Context(), "make", args...)
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
+	output, err := cmd.CombinedOutput()
+	return string(output), err
+}
+
+func TestMakeListsFewVerbs(t *testing.T) {
+	help, err := runMake(t)
+	require.NoError(t, err, help)
+	assert.LessOrEqual(t, len(findAll(t, `(?m)^  make `, help)), 33, "give a new test a NAME of make stress, not a verb")
+}
+
+func TestListsFitATerminal(t *testing.T) {
+	for _, verb := range []string{"help", "stress", "bench"} {
+		list, err := runMake(t, verb)
+		require.NoError(t, err, list)
+		for line := range strings.Lines(list) {
+			assert.LessOrEqual(t, len(strings.TrimRight(line, "\n")), 80, line)
+		}
+	}
+}
+
+func TestUnknownNameFailsAndListsTheNames(t *testing.T) {
+	output, err := runMake(t, "stress", "NAME=chao")
+	assert.Error(t, err)
+	assert.Contains(t, output, "make stress has no NAME=chao")
+	assert.Contains(t, output, "\n  chaos ")
+}
+
+// command finds a command of make where "make" can't be English: in backticks, in a block of
+// commands, and in the reason for skipping a test.
+var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?)make ([a-z-]+)(?: NAME=([a-z]+))?[ `\"\n,]")
+
+func TestTextsNameRulesThatMakeHas(t *testing.T) {
+	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
+	texts := readPages(t)
+	delete(texts, "CHANGELOG.md") // it names what is gone
+	for _, file := range goFiles(t) {
+		texts[file] = readFile(t, file)
+	}
+	for file, text := range texts {
+		for _, found := range command.FindAllStringSubmatch(text, -1) {
+			rule := found[1]
+			if found[2] != "" && (rule == "stress" || rule == "bench") {
+				rule += "/" + found[2]
+			}
+			assert.True(t, strings.Contains(makefiles, "\n"+rule+":"), "%s: make has no rule %s", file, rule)
+		}
+	}
+}
+
+func TestCIRunsEveryCheck(t *testing.T) {
+	makefile := readFile(t, "Makefile")
+	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
+	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
+	for _, verb := range findAll(t, `(?m)^([a-z]+):.* ## `, checks) {
+		if verb[1] != "bench" { // a measurement has no verdict
+			assert.Regexp(t, `(?m)^[^#]*(make|MAKE\)) (.* )?`+verb[1]+`\b`, scripts, "add it to .ci/run or to .ci/long")
+		}
+	}
+	for _, name := range findAll(t, `(?m)^stress/([a-z]+):`, makefile) {
+		assert.Contains(t, readFile(t, ".ci/long"), "make stress NAME="+name[1])
+	}
+}
