@@ -17,12 +17,12 @@ func init() {
 		Long: `Rename a function or a method: in the Go files and their comments, in the mutants, variants and known bugs, in
 the table of stages, and in the handouts and the guide.
 
-FUNCTION is as much of the full name as tells it from others: last, raftLog.last or raft.raftLog.last. If an interface
+FUNCTION is as much of the full name as tells it from others: push, raftLog.push or raft.raftLog.push. If an interface
 has the method, then the interface and the other methods of that name and type change too.
 
 Nothing is written if the code would not compile. If other things have the same name, a page may not say which one
 it means. The command lists those places, and leaves them to you.`,
-		Example: "  go run ./labs rename raftLog.last lastIndex",
+		Example: "  go run ./labs rename raftLog.push add",
 		RunE:    runRename,
 	})
 }
@@ -32,6 +32,7 @@ func runRename(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "type-checking the code and the corpus that may use %s\n", args[0])
 	renaming, err := tree.Rename(cmd.Context(), args[0], args[1])
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@
 // The life of a split (SplitRegion), with the place of each step:
 //
 //	leader         Replica.Split: revokes the lease, proposes command.Split
-//	each store     Replica.applySplit: the region shrinks; one batch has the records of all regions
+//	each store     applier.applySplit: the region shrinks; one batch has the records of all regions
 //	               createLog: the logs of the new regions
 //	               runPeer: their peers run. On the leader's store they campaign; elsewhere they handle the vote requests that came
 //	               too early (keepEarlyVote)

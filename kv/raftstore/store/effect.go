@@ -63,7 +63,7 @@ type Answer struct{ Answers []replica.Answer }
 // runs at a time.
 type SyncData struct{ Token uint64 }
 
-// Apply applies committed writes in the background: the driver calls Job.Batches and writes the batches to the data store, in order
+// Apply applies committed writes in the background: the driver calls ApplyJob.Batches and writes the batches to the data store, in order
 // and Buffered. It ends with the event Applied, or with a call of Fail between two turns. At most one runs at a time.
 type Apply struct{ Job *replica.ApplyJob }
 

@@ -9,7 +9,7 @@
 //
 // # Invariants
 //
-//  1. At most Limit.Max connections are open, over all listeners of the Limit.
+//  1. All listeners of a Limit together have at most the number of connections that NewLimit was given.
 //  2. After Close of a listener, none of its connections is in a handshake: gRPC waits for handshakes when it stops, and a
 //     client that never says anything would delay that.
 //

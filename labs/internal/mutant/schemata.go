@@ -47,7 +47,7 @@ type schemata struct {
 	tree    overlay.Files
 	sources map[string]*source // the parsed files of the tree
 	patches map[string]*patch
-	added   map[string]bool // functions that an entry adds, as "dir func" or "dir Type.func"
+	added   map[string]bool // functions that an entry adds, as their directory, a space, and their key in source.functions
 }
 
 // patch holds the changes that the entries make to a file.
@@ -171,7 +171,7 @@ type source struct {
 	fset      *token.FileSet
 	file      *ast.File
 	content   []byte
-	functions map[string]*ast.FuncDecl // by "name" or "Type.name"
+	functions map[string]*ast.FuncDecl // by name: "Open", or "snapshot.Get"
 	names     []string                 // of the functions, in order
 	rest      string                   // the text of all other declarations
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -51,7 +52,7 @@ func functionOf(object types.Object) function {
 	return result
 }
 
-// String returns a name such as "tinykv/raft.raftLog.last".
+// String returns a name such as "tinykv/raft.raftLog.push".
 func (f function) String() string {
 	if f.receiver == "" {
 		return f.importPath + "." + f.name
@@ -69,14 +70,10 @@ type use struct {
 }
 
 // usesInTree returns the identifiers with a name in the Go files, tests and nested modules
-// included, after changes are laid over them. It is an error if one of their packages doesn't compile.
-func (t Tree) usesInTree(ctx context.Context, name string, changes overlay.Files) (uses []use, err error) {
-	root, err := filepath.Abs(t.Root)
-	if err != nil {
-		return nil, err
-	}
-	files := changes.Over(t.Files)
-	loaded, err := loadPackages(ctx, root, packagesWith(name, files), changes)
+// included. It is an error if a package that it loads doesn't compile.
+func (t Tree) usesInTree(ctx context.Context, name string) ([]use, error) {
+	dirs, uses := survey(name, t.Files)
+	loaded, err := loadPackages(ctx, t.Root, byModule(dirs, t.Files), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +84,9 @@ func (t Tree) usesInTree(ctx context.Context, name string, changes overlay.Files
 					continue
 				}
 				at := p.Fset.Position(id.Pos())
-				file := filepath.ToSlash(strings.TrimPrefix(at.Filename, root+string(filepath.Separator)))
-				if files.Has(file) { // the go command generates the main file of a test
-					uses = append(uses, use{file, files[file], at.Offset, functionOf(object), declares})
+				file := filepath.ToSlash(strings.TrimPrefix(at.Filename, t.Root+string(filepath.Separator)))
+				if t.Files.Has(file) { // the go command generates the main file of a test
+					uses = append(uses, use{file, t.Files[file], at.Offset, functionOf(object), declares})
 				}
 			}
 		}
@@ -99,19 +96,19 @@ func (t Tree) usesInTree(ctx context.Context, name string, changes overlay.Files
 	return uses, nil
 }
 
-// loadPackages type-checks packages and their tests. byModule is a result of packagesWith.
-func loadPackages(ctx context.Context, root string, byModule map[string][]string, changes overlay.Files,
+// loadPackages type-checks packages and their tests. patterns is a result of byModule.
+func loadPackages(ctx context.Context, root string, patterns map[string][]string, changes overlay.Files,
 ) (all []*packages.Package, _ error) {
 	changed := map[string][]byte{}
 	for file, text := range changes {
 		changed[filepath.Join(root, file)] = text
 	}
-	for _, module := range slices.Sorted(maps.Keys(byModule)) {
+	for _, module := range slices.Sorted(maps.Keys(patterns)) {
 		config := &packages.Config{
 			Context: ctx, Dir: filepath.Join(root, module), BuildFlags: []string{"-trimpath"},
 			Tests: true, Overlay: changed, Mode: packages.LoadSyntax,
 		}
-		loaded, err := packages.Load(config, byModule[module]...)
+		loaded, err := packages.Load(config, patterns[module]...)
 		if err != nil {
 			return nil, err
 		}
@@ -125,23 +122,52 @@ func loadPackages(ctx context.Context, root string, byModule map[string][]string
 	return all, nil
 }
 
-// packagesWith returns the packages that have an identifier, by the directory of their module.
-func packagesWith(name string, files overlay.Files) map[string][]string {
-	byModule := map[string][]string{}
+// compile returns an error if a package with changed files doesn't compile.
+func (t Tree) compile(ctx context.Context, changes overlay.Files) error {
+	var dirs []string
+	for _, file := range changes.Paths() {
+		if path.Ext(file) == ".go" && !strings.Contains(file, "/testdata/") {
+			dirs = append(dirs, path.Dir(file))
+		}
+	}
+	_, err := loadPackages(ctx, t.Root, byModule(dirs, t.Files), changes)
+	return err
+}
+
+// survey returns the directories that may use a function with a name, and the identifiers with that
+// name in all other directories. Only the type checker can tell more, and loading is slow.
+func survey(name string, files overlay.Files) (dirs []string, others []use) {
+	declaration := regexp.MustCompile(`(?m)(^func |\) |^\s+|interface\{ )` + name + `[([]`)
+	var uses []use
 	for _, file := range files.Paths() {
-		isName := func(p passage) bool { return p.kind == identifier && p.text == name }
-		if path.Ext(file) != ".go" || strings.Contains(file, "/testdata/") || !bytes.Contains(files[file], []byte(name)) ||
-			!slices.ContainsFunc(goPassages(files[file]), isName) {
+		text := files[file]
+		if path.Ext(file) != ".go" || strings.Contains(file, "/testdata/") || !bytes.Contains(text, []byte(name)) {
 			continue
 		}
-		module := path.Dir(file)
+		for _, p := range goPassages(text) {
+			if p.kind == identifier && p.text == name {
+				uses = append(uses, use{file: file, text: text, offset: p.offset})
+			}
+		}
+		hasIdentifier := len(uses) > 0 && uses[len(uses)-1].file == file
+		if hasIdentifier && (ast.IsExported(name) || declaration.Match(text)) {
+			dirs = append(dirs, path.Dir(file))
+		}
+	}
+	return dirs, slices.DeleteFunc(uses, func(u use) bool { return slices.Contains(dirs, path.Dir(u.file)) })
+}
+
+// byModule returns the patterns for some directories, by the directory of their module.
+func byModule(dirs []string, files overlay.Files) map[string][]string {
+	patterns := map[string][]string{}
+	for _, dir := range dirs {
+		module := dir
 		for module != "." && !files.Has(module+"/go.mod") {
 			module = path.Dir(module)
 		}
-		pattern := "./" + path.Dir(strings.TrimPrefix(file, module+"/"))
-		byModule[module] = append(byModule[module], pattern)
+		patterns[module] = append(patterns[module], "./"+strings.TrimPrefix(dir+"/", module+"/"))
 	}
-	return byModule
+	return patterns
 }
 
 // usesInPrograms returns the identifiers with a name in the files that the programs change.

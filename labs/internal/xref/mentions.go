@@ -24,9 +24,7 @@ type mention struct {
 }
 
 // before returns the text of the mention's line, up to the mention.
-func (m mention) before() []byte {
-	return m.text[bytes.LastIndexByte(m.text[:m.offset], '\n')+1 : m.offset]
-}
+func (m mention) before() []byte { return lineUpTo(m.text, m.offset) }
 
 // String returns the place of the mention, and the text around it.
 func (m mention) String() string {

@@ -138,6 +138,8 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report func(offset int
 	for _, w := range p.words() {
 		if isCamelCase(w.text) && !v.knows(w, text) {
 			unknown(w.offset, w.text, noSuchName(w.text))
+		} else if name := qualifiedName(w, text); name != "" && p.kind != inline && v.Unknown(name) != "" {
+			unknown(w.offset, name, v.Unknown(name))
 		}
 	}
 	if strings.Contains(p.text, ".go") {
@@ -160,6 +162,20 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report func(offset int
 	}
 }
 
+// typeBefore matches the end of a text that the member of a type continues. A qualifier in lower case
+// may be a variable, and one that is qualified itself may be a field.
+var typeBefore = regexp.MustCompile(`(?:^|[^\w.])([a-z]*[A-Z][A-Za-z0-9]*\.)$`)
+
+// qualifiedName returns a name such as "RawNode.Step" if a word of text is its end, and otherwise "".
+func qualifiedName(w word, text []byte) string {
+	if w.offset > 0 && text[w.offset-1] == '.' {
+		if match := typeBefore.FindSubmatch(lineUpTo(text, w.offset)); match != nil {
+			return string(match[1]) + w.text
+		}
+	}
+	return ""
+}
+
 func noSuchName(name string) string {
 	return fmt.Sprintf("names %s, which the code does not have", name)
 }
@@ -172,7 +188,7 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 			return true
 		}
 	}
-	before := text[bytes.LastIndexByte(text[:w.offset], '\n')+1 : w.offset]
+	before := lineUpTo(text, w.offset)
 	isFlag := bytes.HasSuffix(before, []byte(" -"))
 	if isFlag || v.libraries[qualifier(before)] {
 		return true
@@ -182,7 +198,7 @@ func (v *vocabulary) knows(w word, text []byte) bool {
 		slices.ContainsFunc(v.tests, func(test string) bool { return strings.Contains(test, w.text) })
 }
 
-// place matches "`Type.name` in `raft/log.go`", also if the file is the text of a link.
+// place matches "`raftLog.term` in `raft/log.go`", also if the file is the text of a link.
 var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([\\w/]+\\.go)`")
 
 // checkPlaces reports each name that a page places in a file that doesn't have it. This finds a

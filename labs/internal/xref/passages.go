@@ -139,5 +139,10 @@ func qualifier(before []byte) string {
 	return ""
 }
 
+// lineUpTo returns the text from the start of a line to an offset in that line.
+func lineUpTo(text []byte, offset int) []byte {
+	return text[bytes.LastIndexByte(text[:offset], '\n')+1 : offset]
+}
+
 // lineOf returns the number of the line that has an offset. The first line is 1.
 func lineOf(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }

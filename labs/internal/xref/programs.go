@@ -15,7 +15,7 @@ import (
 
 // Tree is a clone of TinyKV.
 type Tree struct {
-	Root   string
+	Root   string        // an absolute path
 	Files  overlay.Files // all files below Root, with those of nested modules
 	Stages []course.Stage
 }

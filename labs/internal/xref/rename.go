@@ -27,15 +27,15 @@ type Renaming struct {
 
 // Rename returns the changes that give a function or a method another name. It writes nothing.
 //
-// from is the end of the function's full name, as much as tells it from others: "last",
-// "raftLog.last" or "raft.raftLog.last". to is the new name alone. It is an error if from fits no
+// from is the end of the function's full name, as much as tells it from others: "push",
+// "raftLog.push" or "raft.raftLog.push". to is the new name alone. It is an error if from fits no
 // function or several, or if the Go files don't compile, with the old name or with the new one.
 func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 	name := from[strings.LastIndex(from, ".")+1:]
 	if !token.IsIdentifier(name) || !token.IsIdentifier(to) || name == to {
-		return nil, fmt.Errorf("can't rename %q to %q: give a function such as raftLog.last, and a new name without a dot", from, to)
+		return nil, fmt.Errorf("can't rename %q to %q: give a function such as raftLog.push, and a new name without a dot", from, to)
 	}
-	uses, err := t.usesInTree(ctx, name, nil)
+	uses, err := t.usesInTree(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("the code must compile before a rename: %w", err)
 	}
@@ -58,7 +58,7 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 			return nil, err
 		}
 	}
-	if _, err := t.usesInTree(ctx, to, result.Changes); err != nil {
+	if err := t.compile(ctx, result.Changes); err != nil {
 		return nil, fmt.Errorf("nothing was renamed, because the code would not compile with the name %s: %w", to, err)
 	}
 	return result, nil

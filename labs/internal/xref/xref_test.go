@@ -70,6 +70,7 @@ func TestEachBrokenReferenceIsReported(t *testing.T) {
 		"1a.md:3: names the file log/sum.go":                     {handout, "log/log.go", "log/sum.go"},
 		"1a.md:3: names Sum, which is not in log/queue.go":       {handout, "log/log.go", "log/queue.go"},
 		"1a.md:3: names queue.first, but queue has no first":     {handout, "queue.last", "queue.first"},
+		"log.go:8: names Sizes.all, but Sizes has no all":        {"log/log.go", "// countEntries returns", "type Sizes int // see Sizes.all\n\n// countEntries returns"},
 		"1a.md:7: names final":                                   {handout, "`last`", "`final`"},
 		"Makefile:2: names TestFirstEntry":                       {"Makefile", "TestLast", "TestFirst"},
 		"labs/bugs/log.toml:6: names TestFirstEntry":             {"labs/bugs/log.toml", "TestLast", "TestFirst"},
