@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"golang.org/x/tools/go/packages"
+	"golang.org/x/tools/go/types/typeutil"
 
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/typecheck"
@@ -67,6 +68,28 @@ type use struct {
 	offset   int
 	function function
 	declares bool
+	methods  []string // if function is a method: the names of all methods of its receiver
+}
+
+func newUse(file string, text []byte, offset int, object types.Object) use {
+	u := use{file: file, text: text, offset: offset, function: functionOf(object)}
+	if u.function.receiver == "" {
+		return u
+	}
+	receiver := object.(*types.Func).Signature().Recv().Type()
+	for _, method := range typeutil.IntuitiveMethodSet(receiver, nil) {
+		u.methods = append(u.methods, method.Obj().Name())
+	}
+	return u
+}
+
+// implements reports whether u is a method of a type that seems to implement the interface of another
+// method. Types can't be compared, because a package is loaded once with its tests and once without.
+func (u use) implements(other use) bool {
+	f, g := u.function, other.function
+	visible := ast.IsExported(f.name) || f.importPath == g.importPath
+	lacks := func(method string) bool { return !slices.Contains(u.methods, method) }
+	return g.ofInterface && visible && f.signature == g.signature && !slices.ContainsFunc(other.methods, lacks)
 }
 
 // usesInTree returns the identifiers with a name in the Go files, tests and nested modules
@@ -86,7 +109,9 @@ func (t Tree) usesInTree(ctx context.Context, name string) ([]use, error) {
 				at := p.Fset.Position(id.Pos())
 				file := filepath.ToSlash(strings.TrimPrefix(at.Filename, t.Root+string(filepath.Separator)))
 				if t.Files.Has(file) { // the go command generates the main file of a test
-					uses = append(uses, use{file, t.Files[file], at.Offset, functionOf(object), declares})
+					u := newUse(file, t.Files[file], at.Offset, object)
+					u.declares = declares
+					uses = append(uses, u)
 				}
 			}
 		}
@@ -184,7 +209,7 @@ func (t Tree) usesInPrograms(ctx context.Context, name string) (uses []use, err 
 		}
 		_ = module.Check(p.changes, func(file string, offset int, object types.Object) {
 			if object.Name() == name {
-				uses = append(uses, use{file: file, text: p.changes[file], offset: offset, function: functionOf(object)})
+				uses = append(uses, newUse(file, p.changes[file], offset, object))
 			}
 		})
 	}

@@ -52,18 +52,33 @@ type position struct {
 // renamer decides about the mentions of one name.
 type renamer struct {
 	Tree
-	name     string
-	targets  map[function]bool
-	uses     []use // in the tree and in its programs
-	resolved map[position]function
+	name      string
+	targets   map[function]bool
+	anyTarget function
+	uses      []use // in the tree and in its programs
+	resolved  map[position]function
 }
 
 func newRenamer(t Tree, name string, targets map[function]bool, inTree, inPrograms []use) *renamer {
 	r := &renamer{Tree: t, name: name, targets: targets, uses: slices.Concat(inTree, inPrograms), resolved: map[position]function{}}
+	for f := range targets {
+		r.anyTarget = f
+	}
 	for _, u := range inTree {
 		r.resolved[position{u.file, u.offset}] = u.function
 	}
 	return r
+}
+
+func (r *renamer) mentionsIn(file string) (mentions []mention) {
+	for _, p := range passages(file, r.Files[file]) {
+		for _, w := range p.words() {
+			if w.text == r.name {
+				mentions = append(mentions, mention{file, r.Files[file], w.offset, p.kind})
+			}
+		}
+	}
+	return mentions
 }
 
 func (r *renamer) decide(m mention) verdict {
@@ -71,7 +86,9 @@ func (r *renamer) decide(m mention) verdict {
 		return r.agree([]use{{function: f}})
 	}
 	if m.kind == edit {
-		return r.agree(closest(m, r.name, r.usesIn([]string{editedFile(m)})))
+		if quoted := closest(m, r.name, r.quotable(editedFile(m))); r.agree(quoted) != undecided {
+			return r.agree(quoted)
+		}
 	}
 	if declaration, ok := r.documented(m); ok {
 		return r.agree([]use{{function: declaration}})
@@ -99,6 +116,23 @@ func (r *renamer) decide(m mention) verdict {
 	return r.agree(closest(m, r.name, nearby))
 }
 
+// quotable returns what an edit of a file may quote: the identifiers of all versions of that file, and
+// the mentions in its comments and strings. Such a mention counts as a target if it is renamed.
+func (r *renamer) quotable(file string) []use {
+	uses := r.usesIn([]string{file})
+	for _, m := range r.mentionsIn(file) {
+		if m.kind == identifier {
+			continue
+		}
+		u := use{file: file, text: m.text, offset: m.offset}
+		if r.decide(m) == yes {
+			u.function = r.anyTarget
+		}
+		uses = append(uses, u)
+	}
+	return uses
+}
+
 // agree returns yes if all uses name a target, no if none does, and otherwise undecided.
 func (r *renamer) agree(uses []use) verdict {
 	some := slices.ContainsFunc(uses, func(u use) bool { return r.targets[u.function] })
@@ -117,10 +151,11 @@ func (r *renamer) isCode(m mention) bool {
 	before, after := m.before(), m.text[m.offset+len(r.name):]
 	isCall := bytes.HasPrefix(after, []byte("("))
 	isDocLink := bytes.HasSuffix(before, []byte("[")) && bytes.HasPrefix(after, []byte("]")) && path.Ext(m.file) == ".go"
+	isAlone := m.kind == inline && bytes.HasSuffix(before, []byte("`")) && bytes.HasPrefix(after, []byte("`"))
 	if bytes.HasPrefix(after, []byte(".go")) || bytes.HasSuffix(before, []byte("/")) {
 		return false // a part of a path
 	}
-	return isCamelCase(r.name) || m.kind == identifier || m.kind == inline || isCall || isDocLink ||
+	return isCamelCase(r.name) || m.kind == identifier || isAlone || isCall || isDocLink ||
 		qualifier(before) != "" || r.beginsAnEntry(m)
 }
 
@@ -165,6 +200,9 @@ func editedFile(m mention) string { return lastMatch(editedFileKey, m) }
 
 // subjects returns the directories of the packages that the text around a mention is about.
 func (r *renamer) subjects(m mention) []string {
+	if m.kind == edit {
+		return []string{path.Dir(editedFile(m))}
+	}
 	dirs := []string{path.Dir(m.file)}
 	if !strings.HasPrefix(m.file, "labs/") {
 		return dirs
@@ -207,17 +245,18 @@ func qualifiedBy(qualifier string, uses []use) (named []use) {
 // a quote of it. A dot and a parenthesis are not enough.
 const minQuoteBytes = 3
 
-// closest returns the uses whose surrounding text is most like that of a mention. It returns all
-// uses if the mention quotes none.
+// closest returns the uses whose surrounding text is most like that of a mention. It returns
+// nothing if the mention quotes none.
 func closest(m mention, name string, uses []use) []use {
-	best, longest := uses, minQuoteBytes-1
+	var best []use
+	longest := minQuoteBytes
 	for _, u := range uses {
 		shared := commonSuffix(m.text[:m.offset], u.text[:u.offset]) +
 			commonPrefix(m.text[m.offset+len(name):], u.text[u.offset+len(name):])
 		if shared > longest {
 			best, longest = nil, shared
 		}
-		if shared == longest && shared >= minQuoteBytes {
+		if shared == longest {
 			best = append(best, u)
 		}
 	}

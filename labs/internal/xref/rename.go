@@ -39,20 +39,25 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the code must compile before a rename: %w", err)
 	}
-	targets, err := t.findTargets(from, uses)
-	if err != nil {
-		return nil, err
-	}
 	quoted, err := t.usesInPrograms(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	r := newRenamer(t, name, targets, uses, quoted)
+	targets, err := t.findTargets(from, slices.Concat(uses, quoted))
+	if err != nil {
+		return nil, err
+	}
 	result := &Renaming{Changes: overlay.Files{}}
 	for f := range targets {
 		result.Functions = append(result.Functions, f.String())
 	}
 	slices.Sort(result.Functions)
+	for _, f := range result.Functions {
+		if !strings.HasPrefix(f, t.importPrefix()) {
+			return nil, fmt.Errorf("%s must keep its name: an interface ties it to %s, which is not ours", from, f)
+		}
+	}
+	r := newRenamer(t, name, targets, uses, quoted)
 	for _, file := range t.Files.Paths() {
 		if err := r.renameIn(file, to, result); err != nil {
 			return nil, err
@@ -64,15 +69,20 @@ func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 	return result, nil
 }
 
+// importPrefix returns what the import paths of the tree's packages begin with.
+func (t Tree) importPrefix() string { return modfile.ModulePath(t.Files["go.mod"]) + "/" }
+
 // findTargets returns the function that from names, with the methods that must change with it.
 func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
-	declared := map[function]bool{}
+	byFunction := map[function]use{}
 	matches := map[string]function{}
 	for _, u := range uses {
+		if _, seen := byFunction[u.function]; !seen && u.function.name != "" {
+			byFunction[u.function] = u
+		}
 		if !u.declares || u.function.name == "" {
 			continue
 		}
-		declared[u.function] = true
 		if full := "/" + u.function.String(); strings.HasSuffix(full, "."+from) || strings.HasSuffix(full, "/"+from) {
 			matches[u.function.String()] = u.function
 		}
@@ -81,30 +91,24 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 	if len(names) == 0 {
 		return nil, fmt.Errorf("there is no function or method %s", from)
 	}
-	targets := tiedMethods(matches[names[0]], declared)
+	targets := map[function]bool{}
+	tie(matches[names[0]], byFunction, targets)
 	if slices.ContainsFunc(names, func(name string) bool { return !targets[matches[name]] }) {
-		list := strings.ReplaceAll("\n"+strings.Join(names, "\n"), "\n"+modfile.ModulePath(t.Files["go.mod"])+"/", "\n")
+		list := strings.ReplaceAll("\n"+strings.Join(names, "\n"), "\n"+t.importPrefix(), "\n")
 		return nil, fmt.Errorf("%s fits several functions. Name one of them:%s", from, list)
 	}
 	return targets, nil
 }
 
-// tiedMethods returns f, and if an interface has a method like f, all methods like f. Otherwise a
-// type would silently cease to implement that interface.
-func tiedMethods(f function, declared map[function]bool) map[function]bool {
-	alike := map[function]bool{}
-	hasInterface := false
-	for other := range declared {
-		visible := token.IsExported(f.name) || other.importPath == f.importPath
-		if visible && f.receiver != "" && other.receiver != "" && other.signature == f.signature {
-			alike[other] = true
-			hasInterface = hasInterface || other.ofInterface
+// tie adds f to tied, with the interfaces that f implements and with their other implementations.
+// Without them, a type could silently cease to implement an interface.
+func tie(f function, all map[function]use, tied map[function]bool) {
+	tied[f] = true
+	for other, u := range all {
+		if !tied[other] && (u.implements(all[f]) || all[f].implements(u)) {
+			tie(other, all, tied)
 		}
 	}
-	if hasInterface {
-		return alike
-	}
-	return map[function]bool{f: true}
 }
 
 // renameIn adds the changes of one file to result.
@@ -115,18 +119,13 @@ func (r *renamer) renameIn(file, to string, result *Renaming) error {
 	}
 	var renamed []byte
 	end := 0
-	for _, p := range passages(file, text) {
-		for _, w := range p.words() {
-			if w.text != r.name {
-				continue
-			}
-			switch m := (mention{file, text, w.offset, p.kind}); r.decide(m) {
-			case yes:
-				renamed = append(append(renamed, text[end:w.offset]...), to...)
-				end = w.offset + len(r.name)
-			case undecided:
-				result.Undecided = append(result.Undecided, m.String())
-			}
+	for _, m := range r.mentionsIn(file) {
+		switch r.decide(m) {
+		case yes:
+			renamed = append(append(renamed, text[end:m.offset]...), to...)
+			end = m.offset + len(r.name)
+		case undecided:
+			result.Undecided = append(result.Undecided, m.String())
 		}
 	}
 	if end == 0 {
