@@ -1,4 +1,5 @@
-// The verbs of make: their list is short and readable, the pages name only those, and CI runs the checks.
+// The verbs of make: their list is short and readable, the pages name only those, and CI runs the
+// checks.
 
 package tinykv_test
 
@@ -24,7 +25,8 @@ func runMake(t *testing.T, args ...string) (string, error) {
 func TestMakeListsFewVerbs(t *testing.T) {
 	help, err := runMake(t)
 	require.NoError(t, err, help)
-	assert.LessOrEqual(t, len(findAll(t, `(?m)^  make `, help)), 33, "give a new test a NAME of make stress, not a verb")
+	verbs := findAll(t, `(?m)^  make `, help)
+	assert.LessOrEqual(t, len(verbs), 33, "give a new test a NAME of make stress, not a verb")
 }
 
 func TestListsFitATerminal(t *testing.T) {

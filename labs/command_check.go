@@ -79,7 +79,8 @@ func findProblems(ctx context.Context, tree xref.Tree) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := proof.Run(ctx, proof.Options{Reference: reference, Table: tree.Stages, Only: []string{"table", "handout"}})
+	quick := []string{"table", "handout"}
+	found, err := proof.Run(ctx, proof.Options{Reference: reference, Table: tree.Stages, Only: quick})
 	for _, p := range found {
 		problems = append(problems, p.String())
 	}

@@ -4,7 +4,8 @@ package statusapi
 
 import "tinykv/kv/raftstore/recovery"
 
-// RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that path.
+// RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that
+// path.
 type RecoveryState struct {
 	ClusterID, StoreID uint64
 	Stop               uint64 // identifies this stop of the store; 0 while it runs

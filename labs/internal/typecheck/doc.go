@@ -1,6 +1,6 @@
 // Package typecheck reports whether a module still compiles after a small change, without building
-// it. A check takes milliseconds where the compiler takes seconds, so all mutants, variants and known
-// bugs can be checked after every change of the reference.
+// it. A check takes milliseconds where the compiler takes seconds, so all mutants, variants and
+// known bugs can be checked after every change of the reference.
 //
 //	packages that the change doesn't reach    come from the compiler's export data
 //	packages between two changed ones         their declarations are checked again

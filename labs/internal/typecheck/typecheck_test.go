@@ -46,23 +46,24 @@ func load(t *testing.T, tree overlay.Files) (*Module, error) {
 func TestCheckAgreesWithTheCompiler(t *testing.T) {
 	module, err := load(t, tree)
 	require.NoError(t, err)
+	type edits = []overlay.Edit
 	inLow := func(old, new string) overlay.Edit { return overlay.Edit{File: "low/a.go", Old: old, New: new} }
 	for name, c := range map[string]struct {
-		edits []overlay.Edit
+		edits edits
 		want  string // a part of the error; "" if the change compiles
 	}{
-		"another body":         {[]overlay.Edit{inLow("2 *", "3 *")}, ""},
-		"a renamed parameter":  {[]overlay.Edit{inLow("n int) Value", "k int) Value"), inLow("double(n)", "double(k)")}, ""},
-		"a private field less": {[]overlay.Edit{inLow("N, hidden", "N")}, ""},
-		"an unknown function":  {[]overlay.Edit{inLow("double(n)", "triple(n)")}, "low/a.go:7:42: undefined: triple"},
-		"a syntax error":       {[]overlay.Edit{inLow("2 *", "2 * )")}, "low/a.go:9"},
-		"an unused import":     {[]overlay.Edit{inLow(`len(strings.Repeat("x", n))`, "n")}, `"strings" imported and not used`},
+		"another body":         {edits{inLow("2 *", "3 *")}, ""},
+		"a renamed parameter":  {edits{inLow("n int) Value", "k int) Value"), inLow("double(n)", "double(k)")}, ""},
+		"a private field less": {edits{inLow("N, hidden", "N")}, ""},
+		"an unknown function":  {edits{inLow("double(n)", "triple(n)")}, "low/a.go:7:42: undefined: triple"},
+		"a syntax error":       {edits{inLow("2 *", "2 * )")}, "low/a.go:9"},
+		"an unused import":     {edits{inLow(`len(strings.Repeat("x", n))`, "n")}, `"strings" imported and not used`},
 		"a caller in another file": {
-			[]overlay.Edit{inLow("func double", "func twice"), inLow("double(n)", "twice(n)")}, "low/b.go:5:27: undefined: double",
+			edits{inLow("func double", "func twice"), inLow("double(n)", "twice(n)")}, "low/b.go:5:27: undefined: double",
 		},
-		"a changed export": {[]overlay.Edit{inLow("Make(n int)", "Make(n, _ int)")}, "low.Make is exported"},
-		"a removed field":  {[]overlay.Edit{inLow("N, hidden", "hidden"), inLow("N: ", "")}, "low.Value.N is exported"},
-		"a new export, used across an unchanged package": {[]overlay.Edit{
+		"a changed export": {edits{inLow("Make(n int)", "Make(n, _ int)")}, "low.Make is exported"},
+		"a removed field":  {edits{inLow("N, hidden", "hidden"), inLow("N: ", "")}, "low.Value.N is exported"},
+		"a new export, used across an unchanged package": {edits{
 			inLow("func double", "func (v Value) Same() Value { return v }\n\nfunc double"),
 			{File: "top/top.go", Old: "middle.Get()", New: "middle.Get().Same()"},
 		}, ""},
@@ -84,9 +85,8 @@ func TestVisitorGetsTheIdentifiersOfChangedFiles(t *testing.T) {
 	require.NoError(t, err)
 	const text = "package low\n\nvar x = double\n"
 	got := map[int]string{}
-	require.NoError(t, module.Check(overlay.Files{"low/b.go": []byte(text)}, func(file string, offset int, object types.Object) {
-		got[offset] = file + " " + object.Name()
-	}))
+	visit := func(file string, offset int, object types.Object) { got[offset] = file + " " + object.Name() }
+	require.NoError(t, module.Check(overlay.Files{"low/b.go": []byte(text)}, visit))
 	assert.Equal(t, map[int]string{17: "low/b.go x", 21: "low/b.go double"}, got)
 }
 

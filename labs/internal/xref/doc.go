@@ -1,4 +1,5 @@
-// Package xref finds the references to the code that the compiler doesn't see, and keeps them right.
+// Package xref finds the references to the code that the compiler doesn't see, and keeps them
+// right.
 //
 //	reference                                     is checked by
 //	edits of mutants, variants and known bugs     applying and type-checking them (programs.go)
@@ -21,6 +22,7 @@
 // # What it leaves out
 //
 // An ordinary word outside of backticks, such as "seek", is taken for English. A bare name is found
-// if any package has it. Rename doesn't follow the symbolic link by which two modules of kv/tests
-// import kv/sys/launcher.
+// if any package has it; only a private camel-case name in a handout must be in the stage's
+// packages. Rename doesn't follow the symbolic link by which two modules of kv/tests import
+// kv/sys/launcher.
 package xref

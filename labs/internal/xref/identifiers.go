@@ -83,8 +83,9 @@ func newUse(file string, text []byte, offset int, object types.Object) use {
 	return u
 }
 
-// implements reports whether u is a method of a type that seems to implement the interface of another
-// method. Types can't be compared, because a package is loaded once with its tests and once without.
+// implements reports whether u is a method of a type that seems to implement the interface of
+// another method. Types can't be compared, because a package is loaded once with its tests and once
+// without.
 func (u use) implements(other use) bool {
 	f, g := u.function, other.function
 	visible := ast.IsExported(f.name) || f.importPath == g.importPath

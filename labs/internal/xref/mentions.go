@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tinykv/labs/course"
 )
 
 // mention is one occurrence of the old name.
@@ -32,9 +34,11 @@ func (m mention) String() string {
 	before := m.before()
 	after, _, _ := bytes.Cut(m.text[m.offset:], []byte("\n"))
 	around := string(before[max(0, len(before)-reach):]) + string(after[:min(len(after), reach)])
-	return fmt.Sprintf("%s:%d: %s", m.file, lineOf(m.text, m.offset), strings.ToValidUTF8(strings.TrimSpace(around), ""))
+	around = strings.ToValidUTF8(strings.TrimSpace(around), "")
+	return fmt.Sprintf("%s:%d: %s", m.file, lineOf(m.text, m.offset), around)
 }
 
+// verdict says whether a mention means a function that is renamed.
 type verdict int
 
 const (
@@ -60,7 +64,10 @@ type renamer struct {
 }
 
 func newRenamer(t Tree, name string, targets map[function]bool, inTree, inPrograms []use) *renamer {
-	r := &renamer{Tree: t, name: name, targets: targets, uses: slices.Concat(inTree, inPrograms), resolved: map[position]function{}}
+	r := &renamer{
+		Tree: t, name: name, targets: targets,
+		uses: slices.Concat(inTree, inPrograms), resolved: map[position]function{},
+	}
 	for f := range targets {
 		r.anyTarget = f
 	}
@@ -81,6 +88,7 @@ func (r *renamer) mentionsIn(file string) (mentions []mention) {
 	return mentions
 }
 
+// decide tries the strongest evidence first.
 func (r *renamer) decide(m mention) verdict {
 	if f, ok := r.resolved[position{m.file, m.offset}]; ok {
 		return r.agree([]use{{function: f}})
@@ -116,8 +124,8 @@ func (r *renamer) decide(m mention) verdict {
 	return r.agree(closest(m, r.name, nearby))
 }
 
-// quotable returns what an edit of a file may quote: the identifiers of all versions of that file, and
-// the mentions in its comments and strings. Such a mention counts as a target if it is renamed.
+// quotable returns what an edit of a file may quote: the identifiers of all versions of that file,
+// and the mentions in its comments and strings. Such a mention counts as a target if it is renamed.
 func (r *renamer) quotable(file string) []use {
 	uses := r.usesIn([]string{file})
 	for _, m := range r.mentionsIn(file) {
@@ -150,8 +158,11 @@ func (r *renamer) agree(uses []use) verdict {
 func (r *renamer) isCode(m mention) bool {
 	before, after := m.before(), m.text[m.offset+len(r.name):]
 	isCall := bytes.HasPrefix(after, []byte("("))
-	isDocLink := bytes.HasSuffix(before, []byte("[")) && bytes.HasPrefix(after, []byte("]")) && path.Ext(m.file) == ".go"
-	isAlone := m.kind == inline && bytes.HasSuffix(before, []byte("`")) && bytes.HasPrefix(after, []byte("`"))
+	isBetween := func(left, right string) bool {
+		return bytes.HasSuffix(before, []byte(left)) && bytes.HasPrefix(after, []byte(right))
+	}
+	isDocLink := isBetween("[", "]") && path.Ext(m.file) == ".go"
+	isAlone := isBetween("`", "`") && m.kind == inline
 	if bytes.HasPrefix(after, []byte(".go")) || bytes.HasSuffix(before, []byte("/")) {
 		return false // a part of a path
 	}
@@ -175,6 +186,10 @@ var docComment = regexp.MustCompile(`^.*\n(?:\s*//.*\n)*\s*(?:func (?:\([^)]*\) 
 // documented returns what a comment describes, if the mention is the first word of that comment.
 func (r *renamer) documented(m mention) (function, bool) {
 	if m.kind != prose || string(bytes.TrimSpace(m.before())) != "//" {
+		return function{}, false
+	}
+	previousLine := lineUpTo(m.text, max(0, m.offset-len(m.before())-1))
+	if bytes.HasPrefix(bytes.TrimSpace(previousLine), []byte("//")) {
 		return function{}, false
 	}
 	f, ok := r.resolved[position{m.file, m.offset + len(docComment.Find(m.text[m.offset:]))}]
@@ -207,16 +222,25 @@ func (r *renamer) subjects(m mention) []string {
 	if !strings.HasPrefix(m.file, "labs/") {
 		return dirs
 	}
-	ids := []string{strings.TrimSuffix(path.Base(m.file), path.Ext(m.file)), path.Base(path.Dir(m.file)), lastMatch(stageKey, m)}
+	// A stage has a handout and a corpus of its name, a directory of tests, and a part of the
+	// table.
+	fileName := strings.TrimSuffix(path.Base(m.file), path.Ext(m.file))
+	ids := []string{fileName, path.Base(path.Dir(m.file)), lastMatch(stageKey, m)}
 	for _, s := range r.Stages {
 		if slices.Contains(ids, s.ID) {
 			if path.Dir(m.file) != s.TestDir {
 				dirs = nil
 			}
-			for _, file := range s.Files() {
-				dirs = append(dirs, path.Dir(file))
-			}
+			dirs = append(dirs, packagesOf(s)...)
 		}
+	}
+	return dirs
+}
+
+// packagesOf returns the directories of a stage's files.
+func packagesOf(s course.Stage) (dirs []string) {
+	for _, file := range s.Files() {
+		dirs = append(dirs, path.Dir(file))
 	}
 	return dirs
 }

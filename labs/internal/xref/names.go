@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tinykv/labs/course"
 )
 
 // ForeignFile lists the words that look like names of our code, and belong to other projects.
@@ -55,7 +57,8 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 }
 
 func (v *vocabulary) add(file string, parts []passage) {
-	// The strings of the product are names too: keys of JSON, commands. Those in labs refer to names.
+	// The strings of the product are names too: keys of JSON, commands. Those in labs refer to
+	// names.
 	stringsAreNames := !strings.HasPrefix(file, "labs/")
 	for _, p := range parts {
 		switch p.kind {
@@ -71,6 +74,9 @@ func (v *vocabulary) add(file string, parts []passage) {
 		}
 	}
 }
+
+// reporter records a problem at an offset of the file that is being checked.
+type reporter func(offset int, problem string)
 
 // checkNames returns a problem for each mention of a name or a file that the tree doesn't have.
 func (t Tree) checkNames() (problems []string) {
@@ -97,6 +103,11 @@ func (t Tree) checkNames() (problems []string) {
 		if path.Ext(file) == ".md" {
 			t.checkPlaces(text, report)
 		}
+		for _, s := range t.Stages {
+			if file == s.Handout {
+				v.checkPrivateNames(s, parts, text, report)
+			}
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.foreign)) {
 		if !v.foreign[name] {
@@ -112,7 +123,8 @@ func describesThePresentCode(file string) bool {
 	return file != "CHANGELOG.md" && !strings.Contains(file, "/testdata/") && !strings.HasSuffix(file, ".pb.go")
 }
 
-// isTranslation reports whether a page is a translation. It may be out of date without failing a check.
+// isTranslation reports whether a page is a translation. It may be out of date without failing a
+// check.
 func isTranslation(file string) bool { return strings.HasSuffix(file, ".zh.md") }
 
 var (
@@ -127,7 +139,7 @@ var (
 )
 
 // checkPassage reports the unknown names in one passage of a file's text.
-func (v *vocabulary) checkPassage(p passage, text []byte, report func(offset int, problem string)) {
+func (v *vocabulary) checkPassage(p passage, text []byte, report reporter) {
 	unknown := func(offset int, name, problem string) {
 		if _, listed := v.foreign[name]; listed {
 			v.foreign[name] = true
@@ -162,11 +174,12 @@ func (v *vocabulary) checkPassage(p passage, text []byte, report func(offset int
 	}
 }
 
-// typeBefore matches the end of a text that the member of a type continues. A qualifier in lower case
-// may be a variable, and one that is qualified itself may be a field.
+// typeBefore matches the end of a text that the member of a type continues. A qualifier in lower
+// case may be a variable, and one that is qualified itself may be a field.
 var typeBefore = regexp.MustCompile(`(?:^|[^\w.])([a-z]*[A-Z][A-Za-z0-9]*\.)$`)
 
-// qualifiedName returns a name such as "RawNode.Step" if a word of text is its end, and otherwise "".
+// qualifiedName returns a name such as "RawNode.Step" if a word of text is its end, and otherwise
+// "".
 func qualifiedName(w word, text []byte) string {
 	if w.offset > 0 && text[w.offset-1] == '.' {
 		if match := typeBefore.FindSubmatch(lineUpTo(text, w.offset)); match != nil {
@@ -203,12 +216,39 @@ var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([
 
 // checkPlaces reports each name that a page places in a file that doesn't have it. This finds a
 // name that has moved, and an ordinary word that other files still have.
-func (t Tree) checkPlaces(text []byte, report func(offset int, problem string)) {
+func (t Tree) checkPlaces(text []byte, report reporter) {
 	for _, match := range place.FindAllSubmatchIndex(text, -1) {
 		name, file := string(text[match[2]:match[3]]), string(text[match[4]:match[5]])
 		isName := func(p passage) bool { return p.kind == identifier && p.text == name }
 		if t.Files.Has(file) && !slices.ContainsFunc(goPassages(t.Files[file]), isName) {
 			report(match[0], fmt.Sprintf("names %s, which is not in %s", name, file))
+		}
+	}
+}
+
+// checkPrivateNames reports each private name in a handout that only other packages have than those
+// of the stage. The models of graded tests often use the reference's names, and would hide a
+// rename. A name that a file follows in its line may belong to another package.
+func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, text []byte, report reporter) {
+	inStage := map[string]bool{}
+	dirs := packagesOf(s)
+	for file := range parts {
+		if slices.Contains(dirs, path.Dir(file)) {
+			for _, p := range parts[file] {
+				inStage[p.text] = true
+			}
+		}
+	}
+	for _, p := range parts[s.Handout] {
+		for _, w := range p.words() {
+			isPrivate := isLower(w.text[0]) && isCamelCase(w.text) && v.names[w.text]
+			if !isPrivate || inStage[w.text] {
+				continue
+			}
+			rest, _, _ := bytes.Cut(text[w.offset:], []byte("\n"))
+			if !goFile.Match(rest) {
+				report(w.offset, fmt.Sprintf("names %s, which the packages of stage %s do not have", w.text, s.ID))
+			}
 		}
 	}
 }

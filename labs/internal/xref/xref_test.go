@@ -27,7 +27,7 @@ func smallTree(t *testing.T, edits ...[3]string) Tree {
 		files[e[0]] = []byte(strings.ReplaceAll(string(files[e[0]]), e[1], e[2]))
 	}
 	tree := Tree{Root: t.TempDir(), Files: files, Stages: []course.Stage{{
-		ID: "1a", TestDir: "labs/tests/1a",
+		ID: "1a", Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a",
 		Functions: []course.Function{{File: "log/log.go", Name: "Sum"}},
 		Slow:      map[string]string{"Sum": "return q.last() + l.last()"},
 	}}}
@@ -50,7 +50,8 @@ func TestSoundTreeHasNoProblems(t *testing.T) { assertProblems(t, smallTree(t)) 
 
 func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 	tree := smallTree(t,
-		[3]string{"log/log.go", "countEntries(", "entryCount("}, [3]string{"log/queue.go", "countEntries(", "entryCount("})
+		[3]string{"log/log.go", "countEntries(", "entryCount("},
+		[3]string{"log/queue.go", "countEntries(", "entryCount("})
 	assertProblems(t, tree,
 		"labs/mutants/1a.toml: subtracts does not compile: log/log.go:13:31: undefined: countEntries",
 		"labs/variants/1a.toml: with_a_variable does not compile",
@@ -66,18 +67,25 @@ func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 func TestEachBrokenReferenceIsReported(t *testing.T) {
 	const handout = "labs/handouts/1a.md"
 	for want, edit := range map[string][3]string{
-		"subtracts: edit of log/log.go: the text occurs 0 times": {"labs/mutants/1a.toml", "old = '''l.", "old = '''k."},
-		"1a.md:3: names the file log/sum.go":                     {handout, "log/log.go", "log/sum.go"},
-		"1a.md:3: names Sum, which is not in log/queue.go":       {handout, "log/log.go", "log/queue.go"},
-		"1a.md:3: names queue.first, but queue has no first":     {handout, "queue.last", "queue.first"},
-		"log.go:8: names Sizes.all, but Sizes has no all":        {"log/log.go", "// countEntries returns", "type Sizes int // see Sizes.all\n\n// countEntries returns"},
-		"1a.md:7: names final":                                   {handout, "`last`", "`final`"},
-		"Makefile:2: names TestFirstEntry":                       {"Makefile", "TestLast", "TestFirst"},
-		"labs/bugs/log.toml:6: names TestFirstEntry":             {"labs/bugs/log.toml", "TestLast", "TestFirst"},
-		"no text needs RocksDB":                                  {"doc/guide.md", "RocksDB", "pebble"},
+		"subtracts: edit of log/log.go: the text occurs 0":   {"labs/mutants/1a.toml", "old = '''l.", "old = '''k."},
+		"1a.md:3: names the file log/sum.go":                 {handout, "log/log.go", "log/sum.go"},
+		"1a.md:3: names Sum, which is not in log/queue.go":   {handout, "log/log.go", "log/queue.go"},
+		"1a.md:3: names queue.first, but queue has no first": {handout, "queue.last", "queue.first"},
+		"log.go:11: names Sizes.all, but Sizes has no all":   {"log/log.go", "// Sum", "type Sizes int // Sizes.all\n// Sum"},
+		"1a.md:7: names final":                               {handout, "`last`", "`final`"},
+		"Makefile:2: names TestFirstEntry":                   {"Makefile", "TestLast", "TestFirst"},
+		"labs/bugs/log.toml:6: names TestFirstEntry":         {"labs/bugs/log.toml", "TestLast", "TestFirst"},
+		"no text needs RocksDB":                              {"doc/guide.md", "RocksDB", "pebble"},
 	} {
 		t.Run(want, func(t *testing.T) { assertProblems(t, smallTree(t, edit), want) })
 	}
+}
+
+func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
+	tree := smallTree(t,
+		[3]string{"labs/tests/1a/sum_test.go", "const message", "const addItems"},
+		[3]string{"labs/handouts/1a.md", "countEntries", "addItems"})
+	assertProblems(t, tree, "1a.md:5: names addItems, which the packages of stage 1a do not have")
 }
 
 func TestSlowBodyMustCompile(t *testing.T) {
@@ -112,7 +120,8 @@ func TestSharedNameIsRenamedOnlyWhereItMeansTheFunction(t *testing.T) {
 	assert.Equal(t, []string{"m/log.log.last"}, renaming.Functions)
 	assert.NotContains(t, renaming.Changes, "log/queue.go")
 	for _, want := range [][2]string{
-		{"log/log.go", "// end returns the last entry. It is what [log.end] documents, and it is not like [queue.last]."},
+		{"log/log.go", "// end returns the last entry."},
+		{"log/log.go", "what [log.end] documents, and it is not like [queue.last]."},
 		{"log/log.go", "return l.end() + q.last()"},
 		{"log/log_test.go", "}).end())"},
 		{"labs/course/stages.go", "return q.last() + l.end()"},
