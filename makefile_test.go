@@ -16,6 +16,9 @@ import (
 
 // runMake runs make as a person would, and returns what it prints.
 func runMake(t *testing.T, args ...string) (string, error) {
+	// The cache of go test notices a change only in the files that this process reads.
+	readFile(t, "Makefile")
+	readFile(t, "labs/help.awk")
 	cmd := exec.CommandContext(t.Context(), "make", args...)
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
 	output, err := cmd.CombinedOutput()
