@@ -22,6 +22,9 @@ short = $(if $(SHORT),-short)
 # Some systems have a NAME in the environment.
 name = $(if $(filter command line,$(origin NAME)),$(NAME))
 
+# given passes a variable on as a flag, but only from the command line: an environment may have an ADDR or a SEED.
+given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
+
 .DEFAULT_GOAL := help
 .PHONY: help play sql start book study test redis mongo orders update soak replay hunt check unit race interop tidb fuzz \
 	macos readme examples sim bugs stress bench proof mutants variants rename pictures proto labs FORCE
@@ -47,8 +50,8 @@ bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b
 	@$(if $(DIR),,echo "say where: make start DIR=../my-tinykv" >&2; exit 1;) $(LABS) start --dir "$$DIR" $(if $(FROM),--from "$$FROM")
 
-book: labs ## read the course and the guide in a browser | EXPORT=site
-	@$(LABS) book $(if $(EXPORT),--export '$(EXPORT)')
+book: labs ## read the course and the guide in a browser | EXPORT=site ADDR=127.0.0.1:8081
+	@$(LABS) book $(call given,ADDR,--addr) $(if $(EXPORT),--export '$(EXPORT)')
 
 study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
 	@$(LABS) study $(name) $(FLAGS)
@@ -58,9 +61,6 @@ test: ## check the tree: make check, and make unit
 	@$(MAKE) --no-print-directory check unit
 
 ## Applications
-
-# Some systems have an ADDR in the environment.
-given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
 
 redis: ## a Redis server on the cluster of make play | SCHEDULER=host:2379 ADDR=127.0.0.1:6380
 	@$(GO) build -C examples -o ../bin/redis ./redis
@@ -77,8 +77,8 @@ orders: ## an order system with and without transactions, under faults | SCHEDUL
 
 ## The course
 
-project%: labs FORCE ## grade a stage; make project1 grades a whole project
-	@$(LABS) test $*
+project%: labs FORCE ## grade a stage; make project1 grades a whole project | RUN=TestName SEED=7 RACE=1
+	@$(LABS) test $* $(call given,RUN,--run) $(call given,SEED,--seed) $(if $(RACE),--race)
 
 update: labs ## bring new stages into a workspace: make update DIR=...
 	@$(if $(DIR),,echo "say which workspace: make update DIR=../my-tinykv" >&2; exit 1;) $(LABS) update --dir "$$DIR"

@@ -4,9 +4,14 @@
 package tinykv_test
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -68,6 +73,42 @@ func TestTextsNameRulesThatMakeHas(t *testing.T) {
 			}
 			assert.True(t, strings.Contains(makefiles, "\n"+rule+":"), "%s: make has no rule %s", file, rule)
 		}
+	}
+}
+
+// labsCommand finds a learner's command that is written without make.
+var labsCommand = regexp.MustCompile(`(go run \./|bin/|\b)labs (test|read|hint|watch|status|soak|replay|hunt|` +
+	`outline|solution|catchup|study|overlay|book|start|update)\b`)
+
+func TestHandoutsUseOnlyMake(t *testing.T) {
+	for file, text := range readPages(t) {
+		if strings.HasPrefix(file, "labs/handouts/") || strings.HasPrefix(file, "labs/internal/workspace/template/") {
+			assert.Empty(t, labsCommand.FindString(text), "%s: use a verb of make", file)
+			assert.Empty(t, regexp.MustCompile(`go (run|build|test) \S+`).FindString(text), "%s: use a verb of make", file)
+		}
+	}
+}
+
+func TestToolsPrintOnlyMakeCommands(t *testing.T) {
+	for _, file := range goFiles(t) {
+		if strings.HasSuffix(file, "_test.go") && !strings.HasPrefix(file, "labs/tests/") {
+			continue
+		}
+		source := readFile(t, file)
+		if !labsCommand.MatchString(source) {
+			continue
+		}
+		syntax, err := parser.ParseFile(token.NewFileSet(), file, source, parser.SkipObjectResolution)
+		require.NoError(t, err)
+		ast.Inspect(syntax, func(node ast.Node) bool {
+			switch node := node.(type) {
+			case *ast.KeyValueExpr: // Only a reader who calls labs directly sees its --help.
+				return !slices.Contains([]string{"Short", "Long", "Example"}, types.ExprString(node.Key))
+			case *ast.BasicLit:
+				assert.Empty(t, labsCommand.FindString(node.Value), "%s: print a verb of make", file)
+			}
+			return true
+		})
 	}
 }
 

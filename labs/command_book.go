@@ -63,7 +63,7 @@ func serveBook(cmd *cobra.Command, pages book.Files, address string) error {
 	}
 	lis, err := net.Listen("tcp", address)
 	if err != nil {
-		return fmt.Errorf("%w: choose another address with --addr", err)
+		return fmt.Errorf("%w: choose another address, as in make book ADDR=127.0.0.1:8081", err)
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "The book is at http://%s. Press ctrl-C to stop.\n", lis.Addr())
 	host, _, _ := net.SplitHostPort(address)

@@ -127,7 +127,7 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 			if hidden[stage] != nil {
 				return ""
 			}
-			return fmt.Sprintf("go run ./labs test %s --run %s", stage, test)
+			return fmt.Sprintf("make project%s RUN=%s", stage, test)
 		},
 	})
 	if err != nil {

@@ -52,12 +52,12 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if !ok {
 		_, err := course.Select(id)
 		if err == nil {
-			err = fmt.Errorf("%q selects several stages: name one, as in labs hint 1a", id)
+			err = fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
 		}
 		return err
 	}
 	if tier < 0 || tier > len(hint.Tiers) {
-		return fmt.Errorf("--tier %d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
+		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
 	}
 	hints, err := readHints(root, stage)
 	if err != nil {
@@ -75,7 +75,7 @@ func showHint(w io.Writer, root, word string, tier int) error {
 			return showTiers(w, root, h, seen, tier)
 		}
 	}
-	return fmt.Errorf("stage %s has no hint %s: labs hint %s lists all %d", stage.ID, word, stage.ID, len(hints))
+	return fmt.Errorf("stage %s has no hint %s: make hint STAGE=%s lists all %d", stage.ID, word, stage.ID, len(hints))
 }
 
 func readHints(root string, stage course.Stage) ([]hint.Hint, error) {
@@ -106,7 +106,7 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 		fmt.Fprintf(&b, "  %-6s %s  %s\n", h.ID(), seenTiers(seen[h.ID()]),
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))
 	}
-	fmt.Fprintf(&b, "\nTo see one: go run ./labs hint %s\n", hints[0].ID())
+	fmt.Fprintf(&b, "\nTo see one: make hint STAGE=%s\n", hints[0].ID())
 	fmt.Fprintf(&b, "The last hint, the reference's helpers as stubs: make outline STAGE=%s\n", stage.ID)
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -136,7 +136,7 @@ func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) 
 		return err
 	}
 	if last < len(hint.Tiers) {
-		fmt.Fprintf(w, "Still stuck? The %s: go run ./labs hint %s --tier %d\n", strings.ToLower(hint.Tiers[last]), h.ID(),
+		fmt.Fprintf(w, "Still stuck? The %s: make hint STAGE=%s TIER=%d\n", strings.ToLower(hint.Tiers[last]), h.ID(),
 			last+1)
 	}
 	return seen.Show(root, h.ID(), last)

@@ -68,7 +68,7 @@ test fails after your repair.`,
 			case err != nil:
 				return err
 			case answer && (h == nil || len(args) > 0):
-				return errors.New("only a hunt that has begun has an answer: run labs hunt STAGE first, and then labs hunt --answer")
+				return errors.New("only a hunt that has begun has an answer: run make hunt STAGE=... first, and then make hunt ANSWER=1")
 			case answer:
 				return h.printAnswer(out)
 			case h != nil && len(args) == 0:

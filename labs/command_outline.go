@@ -40,7 +40,7 @@ stages.`,
 				return printSizes(cmd.OutOrStdout(), reference, stages, len(args) > 0)
 			}
 			if len(stages) != 1 {
-				return fmt.Errorf("name one stage, as in labs outline %s", stages[0].ID)
+				return fmt.Errorf("name one stage, as in make outline STAGE=%s", stages[0].ID)
 			}
 			return addOutline(cmd.OutOrStdout(), here.Root, reference, stages[0])
 		},

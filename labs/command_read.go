@@ -34,7 +34,7 @@ On a terminal the text opens in $PAGER, or in less.`,
 			}
 			stage, ok := course.ByID(args[0])
 			if !ok {
-				return fmt.Errorf("there is no stage %s: labs status lists all stages", args[0])
+				return fmt.Errorf("there is no stage %s: make status lists all stages", args[0])
 			}
 			text, err := os.ReadFile(filepath.Join(here.Root, filepath.FromSlash(stage.Handout)))
 			if err != nil {

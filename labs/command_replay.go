@@ -31,11 +31,11 @@ func init() { register(replayCommand()) }
 func replayCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "replay [FILE]",
-		Short: "Replay a failed run: a trace, or a failure of labs soak",
+		Short: "Replay a failed run: a trace, or a failure of make soak",
 		Long: `Run a failed run again with the current code, and tell its story.
 
 A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The replay skips decisions that no
-longer apply, so a trace remains useful after changes of the code, and you can edit it. A failure of labs soak is replayed from its
+longer apply, so a trace remains useful after changes of the code, and you can edit it. A failure of make soak is replayed from its
 trace or its seed. The exit status is 0 if nothing fails.
 
 If the run still fails, the command removes the decisions that the failure doesn't need, which takes up to 20 seconds. It names two
@@ -87,12 +87,12 @@ func listRuns(w io.Writer, root string) error {
 		}
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(w, "There are no failed runs. Seeded tests store them in .labs/traces, labs soak in .labs/soak.")
+		fmt.Fprintln(w, "There are no failed runs. Seeded tests store them in .labs/traces, make soak in .labs/soak.")
 		return nil
 	}
 	slices.SortStableFunc(all, func(a, b file) int { return b.written.Compare(a.written) })
 	for _, f := range all[:min(len(all), maxListedRuns)] {
-		fmt.Fprintf(w, "%s  go run ./labs replay %s\n", f.written.Format(time.DateTime), f.name)
+		fmt.Fprintf(w, "%s  make replay FILE=%s\n", f.written.Format(time.DateTime), f.name)
 	}
 	if more := len(all) - maxListedRuns; more > 0 {
 		fmt.Fprintf(w, "and %d older ones\n", more)
@@ -126,7 +126,7 @@ func readRun(root, file string) (*failedRun, error) {
 	case header == failureHeader:
 		return readFailure(root, file, fields)
 	case !traceHeader.MatchString(header):
-		return nil, fmt.Errorf("%s is neither a trace nor a failure of labs soak", file)
+		return nil, fmt.Errorf("%s is neither a trace nor a failure of make soak", file)
 	}
 	m := testOfRun.FindStringSubmatch(fields["test"])
 	if m == nil {

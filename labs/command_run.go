@@ -77,13 +77,13 @@ func printNextSteps(cmd *cobra.Command, r *grade.Report) {
 			continue
 		}
 		out := cmd.OutOrStdout()
-		fmt.Fprintf(out, "\n  the exercise       go run ./labs read %s\n", s.Stage.ID)
+		fmt.Fprintf(out, "\n  the exercise       make read STAGE=%s\n", s.Stage.ID)
 		if s.BuildError == "" {
 			fmt.Fprintf(out, "  one test alone     %s\n", t.Replay)
 			fmt.Fprintf(out, "  in a debugger      make debug %s\n", debugArguments(s.Stage, t.Test))
 		}
-		fmt.Fprintf(out, "  on every save      go run ./labs watch %s\n", s.Stage.ID)
-		fmt.Fprintf(out, "  stuck?             go run ./labs hint %s\n", s.Stage.ID)
+		fmt.Fprintf(out, "  on every save      make watch STAGE=%s\n", s.Stage.ID)
+		fmt.Fprintf(out, "  stuck?             make hint STAGE=%s\n", s.Stage.ID)
 		return
 	}
 }

@@ -65,7 +65,7 @@ command continues after failures. Press ctrl-C to end it. The exit status is 0 i
 			if !cmd.Flags().Changed("seeds") && f.minutes > 0 {
 				f.seeds = 0
 			} else if f.seeds == 0 {
-				return errors.New("set --seeds or --minutes")
+				return errors.New("set SEEDS or MINUTES to a number above 0")
 			}
 			return soakStages(cmd.Context(), cmd.OutOrStdout(), here, stages, f)
 		},
@@ -242,7 +242,7 @@ func (s *soakScreen) failure(f soak.Failure, file string) {
 	head, _, _ := strings.Cut(f.Result.Message, "\n")
 	s.line("%s", report.Cut(fmt.Sprintf("✗ %s%s: %s", f.Test.Name, seedSuffix(f), head), report.Columns(s.w)))
 	if file != "" {
-		s.line("    go run ./labs replay %s", file)
+		s.line("    make replay FILE=%s", file)
 	}
 }
 
@@ -267,14 +267,14 @@ func (s *soakScreen) end(r soak.Result) {
 }
 
 // failureHeader is the first line of a failure's file, by which labs replay recognizes it.
-const failureHeader = "# failure of labs soak, version 1"
+const failureHeader = "# failure of make soak, version 1"
 
 // storeFailure writes a failure to the tree and returns the file's name.
 func storeFailure(root string, s course.Stage, f soak.Failure) (string, error) {
 	name := fmt.Sprintf("%s-%s-seed%d.txt", s.ID, f.Test.Name, f.Seed)
 	replay := f.Result.Replay
 	if f.Seed != 0 {
-		replay = fmt.Sprintf("%s --seed %d", replay, f.Seed)
+		replay = fmt.Sprintf("%s SEED=%d", replay, f.Seed)
 	} else {
 		name = fmt.Sprintf("%s-%s.txt", s.ID, f.Test.Name)
 	}

@@ -133,7 +133,7 @@ func writeSolution(cmd *cobra.Command, here *workspace.Tree, stages []course.Sta
 
 // confirmed asks whether to continue, and reports whether the answer is yes.
 func confirmed(in io.Reader, out io.Writer) bool {
-	fmt.Fprint(out, "A hint teaches more (labs hint, labs outline). Replace the files? [y/N] ")
+	fmt.Fprint(out, "A hint teaches more (make hint, make outline). Replace the files? [y/N] ")
 	var answer string
 	_, _ = fmt.Fscanln(in, &answer)
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(answer))

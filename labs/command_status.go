@@ -50,7 +50,7 @@ the reference" that the workspace begins with a later stage.`,
 			}
 			for _, l := range lines {
 				if l.Open() {
-					fmt.Fprintf(out, "next: go run ./labs test %s\n", l.Stage)
+					fmt.Fprintf(out, "next: make project%s\n", l.Stage)
 					break
 				}
 			}
@@ -82,7 +82,7 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 		}
 	}
 	if len(later) > 0 {
-		text := fmt.Sprintf("and %d more in %s: go run ./labs status STAGE", count, strings.Join(later, ", "))
+		text := fmt.Sprintf("and %d more in %s: make status STAGE=...", count, strings.Join(later, ", "))
 		fmt.Fprintln(out, strings.Join(report.Wrap(text, report.Columns(out)), "\n"))
 	}
 	return nil

@@ -46,6 +46,6 @@ func TestStatusListsStubs(t *testing.T) {
 	var out strings.Builder
 	err := printStubs(&out, stages, func(s course.Stage) ([]course.Function, error) { return stubs[s.ID], nil })
 	require.NoError(t, err)
-	want := "not implemented in 1b:\n  Get in b.go\n  Put in b.go\nand 3 more in 2a, 2b: go run ./labs status STAGE\n"
+	want := "not implemented in 1b:\n  Get in b.go\n  Put in b.go\nand 3 more in 2a, 2b: make status STAGE=...\n"
 	assert.Equal(t, want, out.String())
 }

@@ -30,7 +30,7 @@ func TestHintShowsOneTierAtATime(t *testing.T) {
 	got := show(one, 0)
 	assert.Contains(t, got, "because")
 	assert.NotContains(t, got, "think")
-	assert.Contains(t, got, "The idea: go run ./labs hint "+one+" --tier 2")
+	assert.Contains(t, got, "The idea: make hint STAGE="+one+" TIER=2")
 	got = show(one, 2)
 	assert.Contains(t, got, "think")
 	assert.NotContains(t, got, "because")

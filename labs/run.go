@@ -59,7 +59,7 @@ func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	}
 	re, err := regexp.Compile(f.run)
 	if err != nil {
-		return nil, fmt.Errorf("--run %q is not a regular expression: %w", f.run, err)
+		return nil, fmt.Errorf("RUN=%q is not a regular expression: %w", f.run, err)
 	}
 	found := false
 	for _, s := range stages {
@@ -71,7 +71,7 @@ func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("--run %q matches no test of these stages", f.run)
+		return nil, fmt.Errorf("RUN=%q matches no test of these stages", f.run)
 	}
 	return re, nil
 }
@@ -160,7 +160,7 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	opts.Only, opts.Jobs, opts.Race, opts.Observe = only, f.jobs, f.race, progress.Observe
 	if f.race {
 		opts.Replay = func(stage, test string) string {
-			return fmt.Sprintf("go run ./labs test %s --run %s --race", stage, test)
+			return fmt.Sprintf("make project%s RUN=%s RACE=1", stage, test)
 		}
 	}
 	if f.seed != 0 {

@@ -100,13 +100,13 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	require.NoError(t, err, out.String())
 	require.False(t, result.Good(), out.String())
 	const file = ".labs/soak/9a-TestClusters-seed17.txt"
-	for _, want := range []string{"✗ TestClusters seed 17: two leaders\n    go run ./labs replay " + file,
+	for _, want := range []string{"✗ TestClusters seed 17: two leaders\n    make replay FILE=" + file,
 		"60 seeds run in", ", 1 failures"} {
 		assert.Contains(t, out.String(), want)
 	}
 	record, err := os.ReadFile(filepath.Join(here.Root, file))
 	require.NoError(t, err)
-	for _, want := range []string{"# replay: go run ./labs test 9a --run TestClusters --seed 17\n",
+	for _, want := range []string{"# replay: make project9a RUN=TestClusters SEED=17\n",
 		"# trace: .labs/soak/clusters-seed17.trace\n", "trace:    .labs/soak/clusters-seed17.trace",
 		"# picture: .labs/soak/clusters-seed17.html\n", "picture:  .labs/soak/clusters-seed17.html"} {
 		assert.Contains(t, string(record), want)

@@ -35,7 +35,7 @@ func (m Mode) Main() {
 		err = m.run(ctx, os.Stdout, &r)
 	}
 	if stop(); err != nil {
-		fmt.Fprintln(os.Stderr, "labs study:", err)
+		fmt.Fprintln(os.Stderr, "study:", err)
 		os.Exit(1)
 	}
 }

@@ -156,7 +156,7 @@ func (s *Simulation) reportFailure(t testing.TB, out Outcome) {
 func replayCommand(path, test string, seed uint64) string {
 	if stage, ok := strings.CutPrefix(path, "./labs/tests/"); ok {
 		top, _, _ := strings.Cut(test, "/")
-		return fmt.Sprintf("go run ./labs test %s --run %s --seed %d", stage, top, seed)
+		return fmt.Sprintf("make project%s RUN=%s SEED=%d", stage, top, seed)
 	}
 	return fmt.Sprintf("go test %s -count=1 -run '%s' -seed=%d", path, runPattern(test), seed)
 }

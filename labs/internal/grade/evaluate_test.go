@@ -101,10 +101,10 @@ func TestEvaluate(t *testing.T) {
 			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
 				blocks: []block{
 					{"TestX", "play.go:30", "TestX: 5 seeds, 300 events"},
-					{"TestX", "x_test.go:11", "replay: go run ./labs test 1a --run TestX --seed 2"},
-					{"TestX", "x_test.go:11", "two leaders\n    replay:   go run ./labs test 1a --run TestX --seed 3"},
+					{"TestX", "x_test.go:11", "replay: make project1a RUN=TestX SEED=2"},
+					{"TestX", "x_test.go:11", "two leaders\n    replay:   make project1a RUN=TestX SEED=3"},
 				}}, exit: 1},
-			Failed, "two leaders\n    replay:   go run ./labs test 1a --run TestX --seed 3\nat labs/tests/1a/x_test.go:11",
+			Failed, "two leaders\n    replay:   make project1a RUN=TestX SEED=3\nat labs/tests/1a/x_test.go:11",
 		},
 		"a failure that only a shared helper reports": {
 			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},

@@ -129,11 +129,11 @@ func TestBuildErrorHasTheCompilersMessages(t *testing.T) {
 
 func TestFailureHasReplayCommands(t *testing.T) {
 	got := find(t, sharedRun(t), "TestFails")
-	want := "go run ./labs test 9a --run TestFails"
+	want := "make project9a RUN=TestFails"
 	assert.Equal(t, want, got.Replay)
 	want = "go test -trimpath -count=1 -run '^TestFails$' ./labs/tests/9a"
 	assert.Equal(t, want, got.PlainReplay)
-	assert.Equal(t, []string{"go run ./labs test 9a --run TestFails --seed 7"}, got.TestReplays)
+	assert.Equal(t, []string{"make project9a RUN=TestFails SEED=7"}, got.TestReplays)
 }
 
 func TestLongOutputKeepsItsBeginningAndEnd(t *testing.T) {

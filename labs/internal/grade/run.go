@@ -50,7 +50,7 @@ type Options struct {
 	Untrusted bool
 	Args      []string                        // added to the arguments of each test's process, for example -seed=7
 	TraceDir  string                          // directory in the tree for traces of failed runs; "": none
-	Replay    func(stage, test string) string // returns a command that runs the test again; nil: go run ./labs test
+	Replay    func(stage, test string) string // returns a command that runs the test again; nil: make project…
 	Observe   func(Event)                     // is called with progress, one call at a time; may be nil
 }
 
@@ -114,7 +114,7 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Replay == nil {
 		o.Replay = func(stage, test string) string {
-			return fmt.Sprintf("go run ./labs test %s --run %s", stage, test)
+			return fmt.Sprintf("make project%s RUN=%s", stage, test)
 		}
 	}
 	return o
@@ -309,7 +309,7 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 	r.observe(Event{Stage: s.ID, Started: t.Name})
 	exec := execute(ctx, s.binary, t, r.startLimit(), r.opts)
 	if len(s.changes) > 0 {
-		exec.rewrite(func(text string) string { return useLabsCommand(text, s.Stage) })
+		exec.rewrite(func(text string) string { return useMakeCommand(text, s.Stage) })
 	}
 	place := s.binary.place
 	if earlier, ok := t.Repeated(course.Stages()); ok {
@@ -358,14 +358,14 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 // goTestSeed matches a go test command that replays a seed.
 var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
 
-// useLabsCommand replaces goTestSeed commands for the stage's tests with labs commands, because go test does not use the overlay.
-func useLabsCommand(text string, s course.Stage) string {
+// useMakeCommand replaces goTestSeed commands for the stage's tests with make commands, because go test does not use the overlay.
+func useMakeCommand(text string, s course.Stage) string {
 	return goTestSeed.ReplaceAllStringFunc(text, func(command string) string {
 		m := goTestSeed.FindStringSubmatch(command)
 		if m[1] != "./"+s.TestDir {
 			return command
 		}
-		return fmt.Sprintf("go run ./labs test %s --run %s --seed %s", s.ID, m[2], m[3])
+		return fmt.Sprintf("make project%s RUN=%s SEED=%s", s.ID, m[2], m[3])
 	})
 }
 

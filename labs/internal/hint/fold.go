@@ -29,5 +29,5 @@ func Fold(stage, handout string) (string, error) {
 		}
 		return list.String()
 	})
-	return folded.ReplaceAllString(handout, "*$1: `go run ./labs read "+stage+" --answers`*\n\n"), nil
+	return folded.ReplaceAllString(handout, "*$1: `make read STAGE="+stage+" ANSWERS=1`*\n\n"), nil
 }

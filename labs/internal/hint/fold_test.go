@@ -35,6 +35,6 @@ third
 1. Why?
 `)
 	require.NoError(t, err)
-	assert.Equal(t, "# 1a\n\n*Answers: `go run ./labs read 1a --answers`*\n\n## Hints\n\n- `make hint STAGE=1a.1`: Where does it end?\n\n"+
+	assert.Equal(t, "# 1a\n\n*Answers: `make read STAGE=1a ANSWERS=1`*\n\n## Hints\n\n- `make hint STAGE=1a.1`: Where does it end?\n\n"+
 		"## Questions\n\n1. Why?\n", folded)
 }

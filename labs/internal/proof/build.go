@@ -104,7 +104,7 @@ func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 }
 
 // firstTest matches the command that runs a single test.
-var firstTest = regexp.MustCompile(`--run (\w+)`)
+var firstTest = regexp.MustCompile(`RUN=(\w+)`)
 
 // checkFirst runs the first test that the handout names. Only the functions that the handout names before that test are
 // implemented; the rest of the stage is stubs.

@@ -4,7 +4,8 @@
 //
 //	table       the table lists exactly the Test functions of the stage's directory; each stub has a contract, and from
 //	            project 2 on is an entry point
-//	handout     the files and functions that it names exist; it names each stub and no helper, and has hints
+//	handout     the files and functions that it names exist; it names each stub and no helper, and has the
+//	            usual sections and hints
 //	secret      no file of the stage's workspace contains the body of one of its functions
 //	starter     once for all stages to check: their packages vet with stubs, and compile with the outlines
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,

@@ -72,6 +72,19 @@ var (
 	nameWord   = regexp.MustCompile(`^\(?\*?([A-Za-z_]\w*)\)?\.([A-Za-z_]\w*)(?:\(.*\))?$`)
 )
 
+// sections are the headings of every handout. A learner needs nothing below the last one.
+var sections = []string{"Start here", "Background", "Rules", "Tasks", "Common bugs", "Hints", "Optional"}
+
+// sectionsOf returns the headings of a handout.
+func sectionsOf(handout string) (headings []string) {
+	for line := range strings.Lines(handout) {
+		if heading, ok := strings.CutPrefix(line, "## "); ok {
+			headings = append(headings, strings.TrimSpace(heading))
+		}
+	}
+	return headings
+}
+
 // checkHandout checks that the names in the handout exist in the starter, and that it names each stub. The comments in the stage's files
 // must not name helpers either.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
@@ -98,6 +111,9 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 	problems = append(problems, names.helpersIn(s.Handout)...)
 	for _, file := range s.Files() {
 		problems = append(problems, names.helpersIn(file)...)
+	}
+	if got := sectionsOf(text); !slices.Equal(got, sections) {
+		report(1, "its sections are %q, not %q: put other headings below one of these", got, sections)
 	}
 	for _, b := range blocks {
 		kind, word, _ := strings.Cut(b.info, " ")

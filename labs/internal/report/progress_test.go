@@ -28,17 +28,17 @@ const plainProgress = `1a  The engine
       got <nil> & 3
       want 4
       at labs/tests/1a/get_test.go:12
-      replay: go run ./labs test 1a --run TestWrong --seed 7
+      replay: make project1a RUN=TestWrong SEED=7
       output: out/1a/TestWrong
   ○ TestHole    0/2  not implemented: Engine.Write in kv/engine/badger/write.go
   ✗ TestLate    0/1   0.12 s
       timed out: still running after 10s, so it was stopped
-      again:  go run ./labs test 1a --run TestLate
+      again:  make project1a RUN=TestLate
       or:     go test -count=1 -run '^TestLate$' ./labs/tests/1a
       output: out/1a/TestLate
   ✗ TestBoom    0/1   0.12 s
       crashed: panic: boom
-      again:  go run ./labs test 1a --run TestBoom
+      again:  make project1a RUN=TestBoom
       or:     go test -count=1 -run '^TestBoom$' ./labs/tests/1a
       output: out/1a/TestBoom
   · 1 test not run

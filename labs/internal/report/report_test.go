@@ -25,7 +25,7 @@ import (
 func sample() *grade.Report {
 	result := func(stage, test string, max int, o grade.Outcome, message string) grade.TestResult {
 		r := grade.TestResult{Stage: stage, Test: test, MaxPoints: max, Outcome: o, Message: message,
-			Duration: 120 * time.Millisecond, Replay: "go run ./labs test " + stage + " --run " + test,
+			Duration: 120 * time.Millisecond, Replay: "make project" + stage + " RUN=" + test,
 			PlainReplay: "go test -count=1 -run '^" + test + "$' ./labs/tests/" + stage, Output: message + "\n<&>]]>\x00 “ü”"}
 		if o == grade.Passed {
 			r.Points = max
@@ -35,7 +35,7 @@ func sample() *grade.Report {
 	stub := result("1a", "TestHole", 2, grade.NotImplemented, "not implemented: Engine.Write in kv/engine/badger/write.go")
 	stub.Unimplemented = []string{"Engine.Write in kv/engine/badger/write.go"}
 	failed := result("1a", "TestWrong", 4, grade.Failed, "got <nil> & 3\nwant 4\nat labs/tests/1a/get_test.go:12")
-	failed.TestReplays = []string{"go run ./labs test 1a --run TestWrong --seed 7"}
+	failed.TestReplays = []string{"make project1a RUN=TestWrong SEED=7"}
 	return &grade.Report{
 		Duration: 3 * time.Second, Interrupted: true, Notices: []string{"not used: go.mod"},
 		Stages: []grade.StageResult{

@@ -47,7 +47,7 @@ func (r *Request) Check(given func(flag string) bool) error {
 	case given("clients") && (r.Clients < 1 || r.Clients > maxClients):
 		return fmt.Errorf("--clients %d: use 1 to %d", r.Clients, maxClients)
 	case r.HTML != "" && len(r.Names) != 1:
-		return errors.New("--html draws an operation of one experiment: name it, as in labs study parallel-append --html put.html")
+		return errors.New("--html draws an operation of one experiment: name it, as in make study NAME=parallel-append FLAGS='--html put.html'")
 	case r.Off && r.HTML == "":
 		return errors.New("--off is about the drawing: set --html too")
 	case r.Real && (given("network") || given("disk") || r.HTML != ""):
@@ -67,7 +67,7 @@ func (r *Request) Encode() string {
 // Decode returns the request in the arguments of a program.
 func Decode(args []string) (r Request, err error) {
 	if len(args) != 1 || json.Unmarshal([]byte(args[0]), &r) != nil {
-		return r, errors.New("run this program with: go run ./labs study")
+		return r, errors.New("run this program with: make study")
 	}
 	return r, nil
 }

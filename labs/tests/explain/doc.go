@@ -5,7 +5,7 @@
 //	    done:     Write{put default "k" = ""}; s := Snapshot(); s.Get(default, "k")
 //	    expected: the value "", and no error
 //	    got:      error: engine: key not found
-//	    replay:   go run ./labs test 1a --run TestModel --seed 7
+//	    replay:   make project1a RUN=TestModel SEED=7
 //
 // Invariants:
 //

@@ -49,7 +49,7 @@ func TestSeedsObeyTheFlags(t *testing.T) {
 			t.Errorf("-seed=%s -seeds=%s: a test of three seeds plays %v, want %v", c.seed, c.seeds, got, c.want)
 		}
 	}
-	if got, want := Replay(t, "1a", 7), "replay: go run ./labs test 1a --run TestSeedsObeyTheFlags --seed 7"; got != want {
+	if got, want := Replay(t, "1a", 7), "replay: make project1a RUN=TestSeedsObeyTheFlags SEED=7"; got != want {
 		t.Errorf("the replay note is %q, want %q", got, want)
 	}
 }

@@ -76,7 +76,7 @@ func TestLongReportKeepsItsEnds(t *testing.T) {
 	require.Len(t, lines, maxReportLines+1)
 	require.Equal(t, "rule", lines[0])
 	require.Equal(t, "got", lines[maxReportLines-1])
-	require.Contains(t, lines[maxReportLines], "--seed 7")
+	require.Contains(t, lines[maxReportLines], "SEED=7")
 }
 
 func TestUnchangedNoticesWrites(t *testing.T) {

@@ -49,5 +49,5 @@ func flagValue(name string) uint64 {
 // Replay returns the last line of a seeded test's failure: the command that replays the seed. It is the course's own
 // command, which completes the learner's code with the reference. stage is the name of the directory under labs/tests.
 func Replay(t testing.TB, stage string, seed uint64) string {
-	return fmt.Sprintf("replay: go run ./labs test %s --run %s --seed %d", stage, t.Name(), seed)
+	return fmt.Sprintf("replay: make project%s RUN=%s SEED=%d", stage, t.Name(), seed)
 }

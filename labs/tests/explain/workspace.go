@@ -54,7 +54,7 @@ func overlayFor(stage string) (file string, needed bool, err error) {
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
 	if err != nil {
-		return "", false, fmt.Errorf("go run ./labs overlay %s: %v\n%s", stage, err, &messages)
+		return "", false, fmt.Errorf("complete stage %s with the reference: %v\n%s", stage, err, &messages)
 	}
 	file = strings.TrimSpace(string(out))
 	var overlay struct{ Replace map[string]string }

@@ -66,7 +66,7 @@ func Check(t testing.TB, stage string, rule explain.Rule, worlds ...World) {
 	var sizes []int
 	for _, w := range worlds {
 		s := &search{
-			History: explain.History{T: t, Rule: rule, Notes: []string{fmt.Sprintf("replay: go run ./labs test %s --run %s", stage, t.Name())}},
+			History: explain.History{T: t, Rule: rule, Notes: []string{fmt.Sprintf("replay: make project%s RUN=%s", stage, t.Name())}},
 			World:   w, regions: map[string]*region{}, requests: map[string]*Request{}, knowledge: map[knowledge]*knowledge{},
 			finished: map[*knowledge]*client{}, histories: map[[regions]*region]history{},
 		}

@@ -6,27 +6,31 @@ LABS = ./bin/labs
 # need ends a command that lacks STAGE with a usage message.
 need = $(if $(STAGE),,echo "say which stage: make $(1)" >&2; exit 1;)
 
+# given passes a variable on as a flag, but only from the command line: an environment may have a SEED.
+given = $(if $(filter command line,$(origin $(1))),$(2) '$($(1))')
+
 # Neither a go.work in a parent directory nor your own settings of Go matter.
 export GOWORK = off
 export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql unit debug test status read book watch study soak replay hunt hint outline solution catchup update labs FORCE
+.PHONY: help play sql unit debug test status read book watch study soak replay hunt hint outline solution catchup update \
+	overlay raftkv balance labs FORCE
 
 help:
 	@awk -v stage={{.First.ID}} -f labs/help.awk Makefile
 
 ## Start here
 
-read: labs ## read a handout: make read STAGE={{.First.ID}}
-	@$(call need,read STAGE={{.First.ID}}) $(LABS) read $(STAGE)
+read: labs ## read a handout: make read STAGE={{.First.ID}} | ANSWERS=1
+	@$(call need,read STAGE={{.First.ID}}) $(LABS) read $(STAGE) $(if $(ANSWERS),--answers)
 
-project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the whole project
-	@$(LABS) test $*
+project%: labs FORCE ## grade a stage; make project{{.First.Project}} grades the whole project | RUN=TestName SEED=7 RACE=1
+	@$(LABS) test $* $(call given,RUN,--run) $(call given,SEED,--seed) $(if $(RACE),--race)
 
-status: labs ## points of all stages, and what is not implemented
-	@$(LABS) status
+status: labs ## points of all stages, and what is not implemented | STAGE=2aa
+	@$(LABS) status $(STAGE)
 
 # Without the segmented log, the stores use the log that you write in 2ba.
 play: labs ## run your code on three stores that you can kill | ENGINE=badger WITH=async-apply
@@ -40,8 +44,8 @@ sql: labs $(if $(TIDB),,bin/tidb-server) ## run TiDB on your code, with a SQL pr
 bin/tidb-server: kv/tests/tidb/go.mod
 	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
 
-book: labs ## read the guide and the handouts in a browser
-	@$(LABS) book
+book: labs ## read the guide and the handouts in a browser | ADDR=127.0.0.1:8081
+	@$(LABS) book $(call given,ADDR,--addr)
 
 ## When you are stuck
 
@@ -51,9 +55,9 @@ hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1
 watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}}
 	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE)
 
-unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine
+unit: labs ## run Go tests, yours too: make unit PKG=./raft | RUN=TestMine BENCH=.
 	@$(if $(PKG),,echo "say which package: make unit PKG=./raft" >&2; exit 1;) \
-		overlay=$$($(LABS) overlay --current) && $(GO) test -overlay="$$overlay" $(if $(RUN),-v -run '$(RUN)') $(PKG)
+		overlay=$$($(LABS) overlay --current) && $(GO) test -overlay="$$overlay" $(if $(RUN),-v -run '$(RUN)') $(call given,BENCH,-bench) $(PKG)
 
 debug: labs ## stop at breakpoints: make debug PKG=./raft RUN=TestMine
 	@$(if $(and $(PKG),$(RUN)),,echo "say which test: make debug PKG=./raft RUN=TestMine" >&2; exit 1;) \
@@ -88,6 +92,15 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 # Some systems have a NAME in the environment.
 study: labs ## see what each optimization gains and costs | NAME=pipelining FLAGS='--disk 5ms'
 	@$(LABS) study $(if $(filter command line,$(origin NAME)),$(NAME)) $(FLAGS)
+
+raftkv: ## build bin/raftkv, a key-value service on your Raft of 6a
+	@$(GO) build -o bin/raftkv ./labs/textbook/raftkv
+
+balance: labs ## simulate your scheduler of 3cb for some hours | FLAGS='--svg mine.svg'
+	@overlay=$$($(LABS) overlay) && $(GO) run -overlay="$$overlay" ./scheduler/sim $(FLAGS)
+
+overlay: labs ## print the file that an editor's debugger needs
+	@$(LABS) overlay --current
 
 update: ## bring in new stages from a clone: make update FROM=../tinykv
 	@$(if $(FROM),,echo "say where your clone of TinyKV is: make update FROM=../tinykv" >&2; exit 1;) \
