@@ -5,17 +5,27 @@ import "fmt"
 // Batching (dissertation §10.2.2). No message leaves before the caller takes a Ready. So everything that happens between
 // two Readies can share messages, and no timer delays any of it.
 
-// maybeSendProposal runs after the leader has appended a proposal. With Config.EagerAppend it builds the appends at once
-// (sendAppends). Otherwise all proposals since the last Ready share one append for each follower, which Ready builds.
+// maybeSendProposal runs after the leader has appended a proposal to its log.
+//
+// With Config.EagerAppend, maybeSendProposal builds the appends at once (sendAppends). Otherwise it
+// sends nothing. The next Ready then builds one append for each follower, and all proposals since
+// the last Ready share that append.
 func (r *raft) maybeSendProposal() {
 	if r.cfg.EagerAppend {
 		_ = r.sendAppends() // the entry is appended; Ready repeats a read that fails here, and returns its error
 	}
 }
 
-// forwardProposal sends a proposal to the leader, which doesn't respond. Consecutive proposals for the same leader share
-// one MsgProp, in their order, while it waits in outbox.immediate. Without a leader, or with Config.DisableForwarding, the
-// error wraps ErrProposalDropped.
+// forwardProposal sends the proposal (t, data) to the leader r.lead, as an entry of a MsgProp. The
+// leader doesn't respond.
+//
+// You may assume that this node is not the leader.
+//
+// Consecutive proposals share one message. If the last message in outbox.immediate is a MsgProp to
+// r.lead, the proposal becomes the last entry of that message.
+//
+// If the node knows no leader, or if Config.DisableForwarding is set, nothing is sent and the error
+// wraps ErrProposalDropped.
 func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	if r.lead == None || r.cfg.DisableForwarding {
 		return fmt.Errorf("%w: node %d is not the leader of term %d", ErrProposalDropped, r.id, r.term)
@@ -31,9 +41,16 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	return nil
 }
 
-// ackAppend responds to m: it acknowledges all entries up to index, once they are durable, and repeats m.Context.
-// Consecutive acknowledgements to the same leader in the same term share one message while it waits in outbox.deferred.
-// That message carries their highest Index and their highest Context. Rejections and other messages stay as they are.
+// ackAppend answers the append m with a MsgAppResp that has Index = index and Context = m.Context.
+// The response acknowledges all entries up to index, so the response waits for the disk in
+// outbox.deferred.
+//
+// Consecutive acknowledgements share one message. If the last message in outbox.deferred is an
+// acknowledgement to m.From in r.term, no message is added. That message gets the higher of the two
+// values of Index, and the higher of the two values of Context. Rejections and other messages never
+// change.
+//
+// Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
 func (r *raft) ackAppend(m *Message, index uint64) {
 	if out := r.outbox.deferred; len(out) > 0 {
 		last := &out[len(out)-1]
@@ -46,9 +63,18 @@ func (r *raft) ackAppend(m *Message, index uint64) {
 	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})
 }
 
-// maybeBroadcastCommit broadcasts the commit index (broadcastCommit) if it has risen above the parameter before, and the
-// followers must learn it at once: with Config.EagerCommit, or if the pending configuration change (leader.pendingConfIndex) has just
-// been committed. Otherwise the next append or heartbeat carries it.
+// maybeBroadcastCommit decides whether the followers must learn the commit index at once. before is
+// the commit index before the leader tried to raise it.
+//
+// You may assume that this node is the leader.
+//
+// If r.log.committed > before, the leader broadcasts the commit index (broadcastCommit) in each of
+// these cases:
+//   - Config.EagerCommit is set.
+//   - The pending configuration change has just been committed: before < r.leader.pendingConfIndex
+//     <= r.log.committed.
+//
+// Otherwise nothing happens. The next append or heartbeat carries the commit index.
 func (r *raft) maybeBroadcastCommit(before uint64) {
 	if r.log.committed == before {
 		return

@@ -4,11 +4,20 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index as far as is safe. An entry of the leader's own term (termStart) is committed
-// once a quorum has it on disk (quorumValue of match, which the leader has for itself too). Copies of an earlier term's entry
-// prove nothing, because a later leader may still replace it (§5.4.2, figure 8); it is committed with the entries after it.
+// maybeCommit raises the leader's commit index as far as is safe.
 //
-// If the index rises, maybeBroadcastCommit gets the old one, and decides when the followers learn of it.
+// You may assume that this node is the leader. The leader has a progress for itself too.
+//
+// Let n be the highest index that a quorum has on disk: the quorumValue of the members' match. If n
+// >= r.leader.termStart, entry n is of the leader's own term, and all entries up to n are
+// committed. Otherwise nothing changes, because a later leader may still replace an entry of an
+// earlier term (§5.4.2, figure 8). The commit index never falls.
+//
+// If the commit index rises, pass the old commit index to maybeBroadcastCommit, which decides when
+// the followers learn the new one.
+//
+// Example: three voters have match 9, 7 and 4, so n is 7. With termStart 6 the commit index becomes
+// 7. With termStart 8 the commit index stays.
 func (r *raft) maybeCommit() {
 	list := r.leader.progress
 	index := r.members.quorumValue(func(id uint64) uint64 { return findProgress(list, id).match })

@@ -19,9 +19,13 @@ type candidate struct {
 	votes []ballot
 }
 
-// resetElectionTimer begins a new wait for a leader (electionElapsed, electionTimeout). Its length is uniform from
-// ElectionTicks to 2*ElectionTicks-1, and drawn from cfg.Rand for each wait: nodes that have split a vote are then unlikely to
-// split the next (§5.2).
+// resetElectionTimer begins a new wait for a leader. Afterwards r.electionElapsed is 0, and
+// r.electionTimeout is a random number, uniform in this range:
+//
+//	cfg.ElectionTicks <= r.electionTimeout < 2*cfg.ElectionTicks
+//
+// Each call draws a new number from r.cfg.Rand. So nodes that have split one vote are unlikely to
+// split the next vote too (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
@@ -42,18 +46,24 @@ func (r *raft) promotable() bool {
 // quorum rejects it, it isn't needed.
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
-// campaign begins an election, and drops the one in progress. The caller has checked that this node may campaign.
+// campaign begins a new election. The responses to an earlier campaign no longer count.
 //
-// A candidate enters the next term (enterTerm), votes for itself, and asks every other voter (members, isVoter). The end of its
-// log goes with each request, so that the voter can compare. The request relies on the candidate's own vote, which a crash must
-// not undo (sendDeferred).
+// You may assume that this node is allowed to campaign.
 //
-// A node that can't win should not raise the others' terms. So it first asks the same question about the next term as a
-// pre-candidate, with MsgPreVote, and keeps its term and vote. It skips that with Config.DisablePreVote, and with force, which
-// the vote requests then carry as Force.
+// If force or Config.DisablePreVote is true, the node becomes a candidate. A candidate enters the
+// next term (enterTerm), votes for itself, and sends MsgVote with Force = force.
 //
-// In both roles the node knows no leader, has a new r.candidate and a new timeout, and has its own vote: a single voter wins at
-// once.
+// Otherwise the node becomes a pre-candidate, because a node that can't win should not raise the
+// terms of other nodes. A pre-candidate keeps r.term and r.vote, and sends MsgPreVote with Term =
+// r.term+1.
+//
+// In both roles:
+//   - The node knows no leader, and has a new r.candidate and a new election timeout.
+//   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
+//     index and the term of this node's last entry.
+//   - The requests wait for the disk (sendDeferred), because a crash must not undo the candidate's
+//     own vote.
+//   - The node's own vote counts. So the only voter of a cluster becomes the leader at once.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -103,16 +113,28 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote answers a MsgVote of the current term, or a MsgPreVote of this or a later one.
+// handleVote answers a MsgVote with a MsgVoteResp, and a MsgPreVote with a MsgPreVoteResp. The
+// response waits for the disk (sendDeferred), because a crash must not undo a vote.
 //
-// A node has one vote per term, so that a term has one leader (§5.2). It may repeat its vote, since answers get lost. It gives
-// no new one once it knows the term's leader. And it never supports a candidate whose log is less up to date than its own
-// (r.log.last, lastTerm), because that one may lack committed entries: the later last term wins, and then the longer log
-// (§5.4.1). A vote is durable before its answer leaves (sendDeferred), and restarts the wait for a leader.
+// You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
 //
-// A pre-vote changes nothing. It is granted under the same rule for logs, for a term that this node hasn't entered, and only if
-// no leader is alive (heardFromLeader). A grant carries the requested term. A rejection carries this node's term, from which an
-// outdated candidate learns it, but at least the candidate's present one, or it would be dropped as stale.
+// The node grants a request only if the candidate's log is up to date. Any other log may lack
+// committed entries (§5.4.1). Up to date means:
+//
+//	m.LogTerm > r.log.lastTerm || m.LogTerm == r.log.lastTerm && m.Index >= r.log.last()
+//
+// A node has one vote per term, so that a term has at most one leader (§5.2). The node grants a
+// MsgVote if the log is up to date and one of these conditions holds:
+//   - The node has already voted for m.From. Responses get lost, so a candidate may ask again.
+//   - The node has not voted in this term, and knows no leader of this term.
+//
+// A granted MsgVote sets r.vote and restarts the wait for a leader. A rejected MsgVote does
+// neither.
+//
+// A MsgPreVote changes no state. The node grants a MsgPreVote if the log is up to date, m.Term >
+// r.term, and no leader is alive (heardFromLeader). A grant has the term m.Term. A rejection has
+// the term max(r.term, m.Term-1). An outdated candidate learns the newer term from the rejection.
+// The candidate would ignore a term below its own.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -149,9 +171,16 @@ func (r *raft) hasPriority(m *Message) bool {
 		r.id > m.From && m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
 }
 
-// handleVoteResp counts a response towards this node's campaign, which it may decide (countVotes). Responses are late and
-// duplicated, so each voter counts once, and only for the question that it answers: a MsgVoteResp for a candidate of its term,
-// a MsgPreVoteResp for a pre-candidate. A granted pre-vote must be for the next term.
+// handleVoteResp records the response m in r.candidate. The response may decide the election
+// (countVotes).
+//
+// Responses may arrive late or twice. Only the first response of each voter counts, and only if the
+// response belongs to the present campaign:
+//   - A candidate counts a MsgVoteResp with m.Term == r.term.
+//   - A pre-candidate counts a MsgPreVoteResp that is a rejection, or a grant with m.Term ==
+//     r.term+1.
+//
+// Any other response changes nothing. Followers and leaders ignore all responses.
 func (r *raft) handleVoteResp(m *Message) {
 	asking := r.role == StateCandidate && m.Type == MsgVoteResp && m.Term == r.term ||
 		r.role == StatePreCandidate && m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
@@ -168,14 +197,22 @@ func (r *raft) recordVote(id uint64, granted bool) {
 	}
 }
 
-// countVotes ends the campaign of a candidate or pre-candidate if the responses so far decide it. It also runs when the voters
-// have changed. hasQuorum knows which nodes count.
+// countVotes ends the campaign if the responses in r.candidate decide the election. countVotes also
+// runs when the set of voters has changed. hasQuorum knows which nodes count.
 //
-// With a quorum of pre-votes the election itself begins, without force. With a quorum of votes this node is the leader of its
-// term: it has the state of a leader (initLeader) instead of a candidate's, and new timers (enterTerm). Its log ends with a
-// new, empty entry (appendEntry), with which the entries of earlier terms will be committed (§5.4.2, §8).
+// You may assume that this node is a candidate or a pre-candidate.
 //
-// A node that can no longer get a quorum gives up (loseElection).
+// There are four cases:
+//   - A quorum has granted its pre-votes. The node becomes a candidate of the next term and asks
+//     for votes, without Force.
+//   - A quorum has granted its votes. The node becomes the leader of r.term. The node has the state
+//     of a leader (initLeader), no r.candidate, and new timers (enterTerm). The log ends with a
+//     new, empty entry (appendEntry). Entries of earlier terms will be committed together with the
+//     new entry (§5.4.2, §8).
+//   - The voters that have not rejected are no quorum. The node gives up (loseElection).
+//   - Otherwise nothing changes.
+//
+// Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
 func (r *raft) countVotes() {
 	switch r.members.tally(r.candidate.votes) {
 	case voteWon:
@@ -196,13 +233,20 @@ func (r *raft) loseElection() {
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm sees each message of a later term first, and reports whether to process it. The later term shows that
-// this node is out of date, so it becomes a follower in that term (§5.1; becomeFollower). It knows the leader if only leaders
-// send such a message (fromLeader).
+// enterLaterTerm is the first step for a message of a later term. It reports whether the caller
+// should go on to process m.
 //
-// The term of a pre-vote request, and of a granted pre-vote, doesn't exist yet, so it changes nothing (dissertation §9.6). A
-// node that sticks to its leader (sticksToLeader) ignores a vote request together with its term, unless the request has Force
-// (§6).
+// You may assume that m.Term > r.term.
+//
+// Usually the later term shows that this node is out of date. The node becomes a follower in m.Term
+// (becomeFollower; §5.1), and the result is true. The node's leader is m.From if only leaders send
+// messages of m.Type (fromLeader). Otherwise the node knows no leader.
+//
+// There are two exceptions, and both change no state:
+//   - m is a MsgPreVote, or a MsgPreVoteResp without Reject. The term of such a message has not
+//     begun yet (dissertation §9.6). The result is true.
+//   - m is a MsgVote without Force, and this node sticks to its leader (sticksToLeader; §6). The
+//     result is false.
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

@@ -21,14 +21,21 @@ type inflight struct {
 
 func (w *inflights) reset() { w.start, w.count, w.bytes = 0, 0, 0 }
 
-// full reports whether the next append must wait: the appends in flight have reached maxCount or maxBytes. An empty window
-// is never full, so an entry larger than maxBytes passes too.
+// full reports whether the next append must wait. The window is full if count >= maxCount, or if
+// bytes >= maxBytes. An empty window is never full, so an entry that is larger than maxBytes can be
+// sent too.
 func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add records an append with the index of its last entry and its size. The window isn't full, and last is higher than the last
-// index of every append in flight. Memory grows with the appends in flight and not with maxCount, because most groups are idle.
+// add records one more append in flight. last is the index of the append's last entry, and bytes is
+// the size of the append. w.count and w.bytes include the append afterwards.
+//
+// You may assume that the window is not full, and that last is higher than the last index of every
+// append in flight.
+//
+// The memory of the window grows with w.count and not with w.maxCount, because most groups are
+// idle.
 func (w *inflights) add(last, bytes uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -46,16 +53,19 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes the appends that an acknowledgement of index covers: all whose last entry is at most index. A stale
-// acknowledgement covers none.
+// freeTo removes from the window every append with last <= index: the follower has acknowledged
+// these appends. A stale acknowledgement removes no append.
+//
+// Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.
 func (w *inflights) freeTo(index uint64) {
 	for w.count > 0 && w.ring[w.start].last <= index {
 		w.freeFirst()
 	}
 }
 
-// freeFirst removes the oldest append, if there is one. The leader uses it to make room in a full window, whose appends may
-// all be lost.
+// freeFirst removes the oldest append from the window. If the window is empty, nothing changes. The
+// leader calls freeFirst to make room in a full window, because all appends in the window may be
+// lost.
 func (w *inflights) freeFirst() {
 	if w.count == 0 {
 		return

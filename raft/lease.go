@@ -2,10 +2,16 @@ package raft
 
 // Lease reads (dissertation §6.4.1): while a leader holds a lease, it serves reads without a round of heartbeats.
 
-// inLease reports whether the leader may serve reads now without a round of heartbeats. A quorum must have confirmed a round
-// (hasLease; only with ReadMode ReadLease), and that round must have begun less than Config.LeaseTicks ago (leaseFrom, compared
-// with now). There is no lease during a leadership transfer. After the leader has told a node to campaign, it has no lease for the
-// rest of the term (leaseRevoked), because that node may win before the lease ends.
+// inLease reports whether the leader may serve reads now without a round of heartbeats.
+//
+// You may assume that this node is the leader.
+//
+// The result is true if all these conditions hold, with the fields of r.leader.reads:
+//   - hasLease is set: a quorum has confirmed a round. Only ReadMode ReadLease sets hasLease.
+//   - r.now - leaseFrom < Config.LeaseTicks. leaseFrom is the tick at which that round began.
+//   - No leadership transfer is in progress.
+//   - leaseRevoked is not set. A leader that has told a node to campaign has no lease for the rest
+//     of its term, because that node may win before the lease ends.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
 	return q.hasLease && !q.leaseRevoked &&

@@ -98,17 +98,29 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply returns the configuration after a change, and leaves this one as it is (M4; insertSorted and [remove] return new
-// lists).
+// apply returns the configuration that follows c after the change cc. c and its lists don't change
+// (M4). insertSorted and [remove] return new lists.
 //
-// The Changes take effect in their order, and each gives its node one role or none. Old and new majorities must overlap. So if
-// the voters then differ in more than one node, the result is joint, with the present voters as outgoing; a Transition other
-// than ConfChangeAuto demands that too. It ends automatically unless the Transition is ConfChangeJointExplicit. An outgoing
-// voter that becomes a learner still votes, and waits in learnersNext.
+// If cc has no Changes, cc ends a joint configuration. The result has c.voters as voters, and
+// c.learners and c.learnersNext as learners.
 //
-// A change without Changes ends a joint configuration, and is the only change that one permits. A node that knows no
-// configuration yet (M1) can't apply any. These refusals, a change of the node None or of an unknown type, and a result that
-// isn't valid ([membership.check]) are ErrBadConfChange.
+// Otherwise the Changes take effect in their order. Each one makes its node a voter, a learner, or
+// no member. Old and new majorities must overlap, so the result is joint in each of these cases:
+//   - More than one node is in only one of the two lists, the old voters and the new voters.
+//   - cc.Transition is not ConfChangeAuto.
+//
+// In a joint result, outgoing is c.voters, and autoLeave is true unless cc.Transition is
+// ConfChangeJointExplicit. An outgoing voter that becomes a learner still votes, so that node is in
+// learnersNext and not in learners.
+//
+// Example: the voters are 1, 2 and 3. cc adds the voter 4 and makes 3 a learner. The result has the
+// voters 1, 2, 4, the outgoing voters 1, 2, 3, and 3 in learnersNext.
+//
+// The error is ErrBadConfChange in each of these cases:
+//   - c has no voters: this node doesn't know any configuration yet (M1).
+//   - c is joint and cc has Changes, or c is not joint and cc has no Changes.
+//   - A change has the node None or an unknown type.
+//   - The result is not valid ([membership.check]).
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
@@ -194,14 +206,25 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the first pendingConfIndex of a new leader, before the entry that opens its term is appended. An
-// earlier leader may have left a configuration change anywhere in the log, even an uncommitted one, and two changes in progress
-// allow two leaders. The log isn't searched, so the result must cover every entry.
+// assumedConfIndex returns the first value of pendingConfIndex for a new leader.
+//
+// You may assume that the leader has not yet appended the entry that opens its term.
+//
+// An earlier leader may have left a configuration change at any index of the log, even an
+// uncommitted change. Two changes in progress would allow two leaders. assumedConfIndex doesn't
+// search the log, so the result is the highest index at which such a change can be.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
-// checkProposedConf reports whether the leader may append the configuration change that data encodes (DecodeConfChange). A
-// change depends on the result of the one before, so it returns ErrConfChangePending until that is applied (pendingConfIndex;
-// §6). A change that doesn't decode or can't be applied must not enter the log: ErrBadConfChange.
+// checkProposedConf returns nil if the leader may append the configuration change that data encodes
+// (DecodeConfChange). It changes no state.
+//
+// You may assume that this node is the leader.
+//
+// The first case that fits gives the error:
+//  1. ErrConfChangePending if r.leader.pendingConfIndex > r.log.applied. A change depends on the
+//     result of the change before it (§6).
+//  2. ErrBadConfChange if data doesn't decode, or if the change can't be applied to r.members. Such
+//     a change must not enter the log.
 func (r *raft) checkProposedConf(data []byte) error {
 	if r.leader.pendingConfIndex > r.log.applied {
 		return fmt.Errorf("at index %d: %w", r.leader.pendingConfIndex, ErrConfChangePending)
@@ -225,15 +248,22 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig puts a configuration into effect (r.members), after noteRemoval has compared it with the old one.
+// switchToConfig makes next the configuration of this node (r.members). noteRemoval must see next
+// while r.members is still the old configuration.
 //
-// No further message may arrive, so whatever the new quorum decides is decided now: a leader's commit index and reads
-// (maybeCommit, confirmReads), a candidate's election (countVotes). A candidate or pre-candidate that is no longer
-// [raft.promotable] becomes a follower without a leader instead.
+// Perhaps no further message will arrive. So all that the new quorum can decide is decided now.
 //
-// What relied on the old configuration ends. A leader has progress for exactly the new members (progressOf), no lease
-// (dropLease), and no transfer to a node without a vote (abortTransfer). If it has lost its own vote, it looks for a successor
-// (maybeTransferAfterRemoval).
+// On a leader, afterwards:
+//   - Exactly the members of next have a progress (progressOf).
+//   - A transfer to a node that is no voter has ended (abortTransfer).
+//   - The lease is gone, because a quorum of the old configuration granted the lease (dropLease).
+//   - Entries and reads that have a quorum of next are committed and confirmed (maybeCommit,
+//     confirmReads).
+//   - A leader that is no longer a voter has looked for a successor (maybeTransferAfterRemoval).
+//
+// A candidate or pre-candidate that is no longer [raft.promotable] becomes a follower without a
+// leader, in the same term. Any other candidate or pre-candidate counts its votes again
+// (countVotes).
 func (r *raft) switchToConfig(next membership) {
 	r.noteRemoval(&next)
 	r.members = next
@@ -255,8 +285,11 @@ func (r *raft) noteRemoval(next *membership) {
 	r.removed = !next.isVoter(r.id) && (r.removed || r.members.isVoter(r.id))
 }
 
-// progressOf returns the progress of each member, in their order. A member in leader.progress keeps its progress. Any other
-// member gets a new progress (newProgress), and counts as active until the next quorum check.
+// progressOf returns a list with one progress for each id in members, in the order of members. A
+// member that has a progress in r.leader.progress keeps that progress unchanged. Any other member
+// gets a new progress (newProgress), which counts as active until the next quorum check.
+//
+// You may assume that r.leader is not nil.
 func (r *raft) progressOf(members []uint64) []progress {
 	list := make([]progress, 0, len(members))
 	for _, id := range members {
@@ -280,9 +313,18 @@ func (r *raft) leaderAfterSwitch() {
 	r.maybeTransferAfterRemoval()
 }
 
-// maybeLeaveJoint runs on every node when entries have been applied. The leader of a joint configuration that ends
-// automatically (autoLeave) appends the empty ConfChange that ends it (appendEntry): once, and only when no other change is
-// pending. No limit for proposals applies, because a busy cluster must not stay in a joint configuration.
+// maybeLeaveJoint ends a joint configuration that is meant to end automatically. It runs on every
+// node whenever entries have been applied.
+//
+// The node appends an EntryConfChange with the encoded empty ConfChange (appendEntry) if all these
+// conditions hold:
+//   - The node is the leader.
+//   - r.members.autoLeave is set.
+//   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. So the leader
+//     appends the entry only once.
+//
+// The limits for proposals don't apply to this entry, because a busy cluster must not stay in a
+// joint configuration.
 func (r *raft) maybeLeaveJoint() {
 	if r.role != StateLeader || !r.members.autoLeave || r.leader.pendingConfIndex > r.log.applied {
 		return

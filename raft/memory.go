@@ -100,9 +100,14 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 	return nil
 }
 
-// ApplySnapshot replaces the log and the snapshot by a received snapshot. The log is empty afterwards, and Term still
-// returns the term of the snapshot's last entry. snap is immutable and needn't be copied. The caller sets the hard
-// state. If the current snapshot is at least as new, ApplySnapshot returns an error and changes nothing.
+// ApplySnapshot replaces the log and the current snapshot by snap, which this node has received.
+// Afterwards the log has no entries, and Term(snap.Metadata.Index) returns snap.Metadata.Term. The
+// hard state stays: the caller sets the hard state.
+//
+// You may assume that snap never changes, so snap needs no copy.
+//
+// If snap.Metadata.Index is not above the index of the current snapshot, ApplySnapshot returns an
+// error and changes nothing.
 func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	if snap.Metadata.Index <= s.snap.Metadata.Index {
 		return fmt.Errorf("snapshot at %d is not newer than the one at %d", snap.Metadata.Index, s.snap.Metadata.Index)
@@ -112,10 +117,16 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	return nil
 }
 
-// CreateSnapshot stores the application's state at index, for followers that need it. The snapshot gets the term of
-// that entry and a copy of conf, which belongs to the caller. data is immutable and is not copied. The log is
-// unchanged. If the log doesn't hold the entry (ErrCompacted, ErrUnavailable, wrapped) or the current snapshot is at
-// least as new, it returns an error and changes nothing.
+// CreateSnapshot stores data, the application's state at index, as the current snapshot. Followers
+// that need a snapshot will get this one. The metadata has index, the term of the entry at index,
+// and a copy of conf: the caller may change conf later. The log doesn't change.
+//
+// You may assume that data never changes. data is not copied.
+//
+// In two cases CreateSnapshot returns an error and changes nothing:
+//   - The log doesn't have the entry at index. The error wraps ErrCompacted or ErrUnavailable, as
+//     Term returns them.
+//   - index is not above the index of the current snapshot.
 func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte) error {
 	term, err := s.Term(index)
 	if err != nil {
@@ -128,10 +139,16 @@ func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte
 	return nil
 }
 
-// Compact deletes the entries up to and including index. Term still returns the term of the last deleted one. It
-// returns ErrCompacted if the entries are already deleted, and another error if index is beyond the snapshot, because a
-// follower that needs those entries could get neither them nor a snapshot. An error changes nothing. The remaining
-// entries move to a new array, because readers may still hold the old array; it is freed once they are done.
+// Compact deletes the entries up to and including index. Afterwards FirstIndex is index+1, and
+// Term(index) still returns the term of the last deleted entry.
+//
+// The remaining entries move to a new array. Readers may still hold the old array, so the old array
+// must not change. Its memory is freed when the readers are done.
+//
+// In two cases Compact returns an error and changes nothing:
+//   - index < FirstIndex, so the entries are already deleted. The error is ErrCompacted.
+//   - index is above the index of the current snapshot. A follower could then get neither the
+//     deleted entries nor a snapshot that covers them. The error is not ErrCompacted.
 func (s *MemoryStorage) Compact(index uint64) error {
 	base := s.ents[0].Index
 	if index <= base {

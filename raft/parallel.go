@@ -3,8 +3,11 @@ package raft
 // Sending in parallel with the write (dissertation §10.2.1). A leader's appends promise nothing about its own disk, so they
 // may leave before its write ends. In return the leader must know exactly which of its entries are durable.
 
-// send queues a message that may be sent before this node's state is durable (outbox.immediate). The message gets this node
-// as its sender. It gets the current term, unless it has a term already or its type has none (isTermless).
+// send adds m to outbox.immediate. Messages in that list may leave before this node's state is
+// durable.
+//
+// m.From becomes r.id. m.Term becomes r.term, except if m.Term is already set, or if messages of
+// m.Type have no term (isTermless).
 func (r *raft) send(m Message) {
 	m.From = r.id
 	if !m.Type.isTermless() && m.Term == 0 {
@@ -13,18 +16,31 @@ func (r *raft) send(m Message) {
 	r.outbox.immediate = append(r.outbox.immediate, m)
 }
 
-// Immediate returns the messages that may be sent in parallel with the write: forwarded requests, and the appends and
-// heartbeats of a leader whose term is durable (dissertation §10.2.1). They are at the start of Messages, and rd.immediate
-// is their number. The caller may append to the result; that doesn't change Messages.
+// Immediate returns the first rd.immediate messages of rd.Messages. The caller may send these
+// messages in parallel with the write (dissertation §10.2.1). They are forwarded requests, and the
+// appends and heartbeats of a leader whose term is durable.
+//
+// The caller may append to the result. Appending must not change rd.Messages.
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }
 
-// Deferred returns the other messages. They are promises, such as votes and acknowledgements, which a crash must not
-// break. Each message of the Ready is either immediate or deferred.
+// Deferred returns the messages of rd.Messages that Immediate doesn't return. The caller sends
+// these messages after the write is durable. They are promises, such as votes and acknowledgements,
+// and a crash must not break a promise.
 func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 
-// persisted runs on every node after a write has become durable. Afterwards, in a leader's own progress, match is the last
-// durable entry (U1 in unstable.go) and next is the entry after it, even while later entries are being written. Entries that now
-// have a quorum are committed (maybeCommit). A leader that was removed from the configuration has no progress of its own.
+// persisted lets a leader count its own copy of the entries that are durable. It runs on every node
+// after a write has become durable.
+//
+// Afterwards the leader's own progress has these values, even while later entries are still being
+// written:
+//
+//	match = the index of the last durable entry (U1 in unstable.go)
+//	next  = match + 1
+//
+// Entries that now have a quorum are committed (maybeCommit).
+//
+// On other nodes nothing changes. A leader that was removed from the configuration has no progress
+// of its own, so nothing changes there either.
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return
@@ -36,8 +52,11 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites records that the entries after last were replaced. When a pending write (writes) ends, it makes none of their
-// replacements durable. It still makes its own entries up to last durable.
+// clipWrites records in u.writes that the entries after the index last were replaced. A pending
+// write holds the old entries and not their replacements. So the end of a pending write must make
+// no entry after last durable. The write still makes its own entries up to last durable.
+//
+// Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
 func (u *unstable) clipWrites(last uint64) {
 	for i := range u.writes {
 		u.writes[i].last = min(u.writes[i].last, last)

@@ -21,9 +21,15 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 	return values[len(values)-majority(len(values))]
 }
 
-// quorumValue returns the largest value that a quorum has reached: for match indexes the index that may be committed, for
-// rounds of heartbeats the newest confirmed round. A quorum is a majority of voters and, in a joint configuration, also a
-// majority of outgoing. An empty list sets no limit.
+// quorumValue returns the largest v such that value(id) >= v for all nodes of some quorum. For
+// match indexes, v is the index that may be committed. For rounds of heartbeats, v is the newest
+// confirmed round.
+//
+// A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
+// c.outgoing. A majority of n nodes is n/2+1 nodes. An empty list sets no limit.
+//
+// Example: the voters have the values 9, 7 and 4, so the result is 7. If there are also outgoing
+// voters with the values 9, 5 and 2, the result is 5.
 func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
 	var scratch [8]uint64 // avoids an allocation for clusters of the usual size
 	return min(majorityValue(scratch[:0], c.voters, value), majorityValue(scratch[:0], c.outgoing, value))

@@ -61,9 +61,16 @@ func (r *raft) readIndex(id uint64) error {
 // committed an entry of its own term; before that it doesn't know which entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles all requests in asked if they are due (readsDue). Their read index is the commit index. If the leader
-// holds a lease (inLease) or is a quorum by itself (selfIsQuorum), they are answered at once (answerRead). Otherwise they
-// join waiting and share one new round (startRound), which costs one heartbeat for each other member (broadcastHeartbeat).
+// serveReads handles all requests in r.leader.reads.asked, and empties that list. If the requests
+// are not due (readsDue), nothing changes.
+//
+// You may assume that this node is the leader.
+//
+// The read index of each request is the present commit index. There are two cases:
+//   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). All requests are
+//     answered at once (answerRead).
+//   - Otherwise one new round begins (startRound), and all requests join reads.waiting with that
+//     round. The round costs one heartbeat for each other member (broadcastHeartbeat).
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return
@@ -133,9 +140,17 @@ func (r *raft) confirmReads() {
 	q.waiting = append(q.waiting[:0], q.waiting[n:]...)
 }
 
-// answerRead returns the index for a request: as a ReadState to the caller, or as a MsgReadIndexResp to the node that
-// forwarded it. That node needs the commit index to apply the entries, so it gets an append without waiting for a heartbeat
-// (progress.sendCommit). No other node gets one. The node may have left the configuration since its request.
+// answerRead gives req.index to the node that has asked for a read index.
+//
+// You may assume that this node is the leader, and that req is confirmed.
+//
+// If req.from is None, the request is this node's own. The outbox gets a ReadState with RequestID =
+// req.id and Index = req.index.
+//
+// Otherwise the node req.from gets a MsgReadIndexResp with Context = req.id and Index = req.index.
+// That node needs the commit index to apply the entries, and should not wait for a heartbeat. So an
+// append to req.from becomes due (progress.sendCommit), and to no other node. req.from may have
+// left the configuration since its request, and then has no progress.
 func (r *raft) answerRead(req readRequest) {
 	if req.from == None {
 		r.outbox.readStates = append(r.outbox.readStates, ReadState{RequestID: req.id, Index: req.index})
@@ -163,9 +178,15 @@ func (r *raft) forwardReadsDue() bool {
 	return r.role != StateLeader && r.lead != None && len(f.collected) > 0 && len(f.sent) == 0
 }
 
-// forwardReads sends all collected requests as one batch (sendReadBatch), if one is due (forwardReadsDue). The batch has a
-// number that no earlier one had. No request joins a batch in flight: the leader may have chosen that batch's index before
-// the request arrived.
+// forwardReads sends all requests in r.forwarded.collected to the leader as one batch
+// (sendReadBatch). If no batch is due (forwardReadsDue), nothing changes.
+//
+// Afterwards the requests are in r.forwarded.sent, and collected is empty. r.forwarded.batch is a
+// number that no earlier batch had, not even a batch from before a restart. You may assume that
+// r.forwarded.batch has a random value when the node starts.
+//
+// No request joins a batch that is in flight, because the leader may have chosen the index of that
+// batch before the request arrived.
 func (r *raft) forwardReads() {
 	if !r.forwardReadsDue() {
 		return
@@ -195,8 +216,12 @@ func (r *raft) tickForwardedReads() {
 	}
 }
 
-// handleReadIndexResp gives each request of the batch in flight one ReadState with the index of m. Then no batch is in
-// flight. It ignores duplicates, and responses to other batches: m.Context is the number of the batch.
+// handleReadIndexResp handles the leader's response to a batch of reads. m.Context is the number of
+// the batch that m answers.
+//
+// If a batch is in flight and m.Context == r.forwarded.batch, each request in r.forwarded.sent gets
+// one ReadState with Index = m.Index. Afterwards no batch is in flight. Any other response is a
+// duplicate or answers another batch, and changes nothing.
 func (r *raft) handleReadIndexResp(m *Message) {
 	f := &r.forwarded
 	if len(f.sent) == 0 || m.Context != f.batch {

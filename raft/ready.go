@@ -49,9 +49,12 @@ type write struct {
 	snapshot *Snapshot // the pending snapshot, even if an earlier Ready has returned it
 }
 
-// HasReady reports whether Ready would return any work, including the messages that it has yet to build (outputDue). A node
-// that says no too often stalls, and one that says yes too often spins. It is false between Ready and Advance. It changes no
-// state and doesn't read Storage.
+// HasReady reports whether Ready would return any work: whether any field of the Ready except
+// Number would be set. Messages that Ready has yet to build count too (outputDue). The answer must
+// be exact. A wrong false stalls the node, and a wrong true makes the caller spin.
+//
+// Between Ready and Advance the result is false. HasReady changes no state and doesn't read
+// Storage.
 func (rn *RawNode) HasReady() bool {
 	r := rn.r
 	if rn.outstanding {
@@ -79,20 +82,32 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work since the last Ready, each piece exactly once: what has changed of the states (lastHard, lastSoft),
-// the entries and the snapshot that no Ready has returned (unstable), and the outbox with the messages that buildOutput adds.
-// The caller owns the result, and may append to its slices; entries are shared with the log, not copied (U3).
+// Ready returns the work that has come up since the last Ready. Each piece of work is in exactly
+// one Ready:
+//   - HardState and SoftState, each only if it differs from the last one returned (lastHard,
+//     lastSoft).
+//   - The entries and the snapshot in unstable that no earlier Ready has returned.
+//   - The messages and read states in the outbox, including the messages that buildOutput adds. The
+//     outbox is empty afterwards.
+//   - The committed entries from log.applying+1 up to and including applyLimit, at most
+//     Config.MaxApplyBytes of them in one Ready. log.applying moves to the last returned entry. The
+//     returned entries no longer count against the leader's limit (releaseUncommitted).
 //
-// Committed entries come in order, in portions of Config.MaxApplyBytes, up to applyLimit. They count as applying from now on,
-// and no longer against the leader's limit (releaseUncommitted).
+// The caller owns the result, and may append to its slices without changing the node. The entries
+// are shared with the log, not copied (U3).
 //
-// Only the messages of outbox.immediate may leave before the write. Even they wait while the term isn't durable (durableTerm),
-// or the node could lead that term twice after a crash; and with Config.SequentialAppend.
+// Messages begins with the messages of outbox.immediate. Only these messages may leave before the
+// write, and Ready.immediate is their number. Ready.immediate is 0 in two cases:
+//   - The term is not durable yet: durableTerm != term. Otherwise the node could lead the same term
+//     again after a crash.
+//   - Config.SequentialAppend is set.
 //
-// Anything may happen before the write ends, so each Ready leaves a record of it in log.writes.
+// The node may change before the write of a Ready ends. So each Ready adds a record of its write to
+// log.writes.
 //
-// Call Advance before the next Ready; otherwise Ready panics with ErrReadyTwice. If Storage fails, Ready returns the wrapped
-// error and no work is lost: the next call returns all of it.
+// The caller must call Advance before the next Ready. Otherwise Ready panics with ErrReadyTwice. If
+// Storage fails, Ready returns the wrapped error and loses no work: the next call returns all the
+// work.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
@@ -216,12 +231,16 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance reports that the last Ready is done: its write is durable (persistedTo) and its committed entries are applied
-// (appliedTo). A snapshot that arrived after the Ready is not, although log.applying is its index already: while it is pending,
-// the applied index stays.
+// Advance reports that the caller is done with the last Ready. The next Ready may follow. If no
+// Ready is outstanding, Advance panics with ErrAdvanceWithoutReady.
 //
-// With AsyncStorage, Advance only reports that the caller has accepted the Ready. It panics with ErrAdvanceWithoutReady if
-// there is none.
+// With AsyncStorage, Advance means nothing more: the caller has only accepted the Ready.
+//
+// Without AsyncStorage, Advance also means:
+//   - The write of the Ready is durable (persistedTo).
+//   - The entries up to log.applying are applied (appliedTo). There is one exception. A snapshot
+//     that has arrived after the Ready is still pending, and log.applying is already the index of
+//     that snapshot. Then the applied index stays.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -258,11 +277,19 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the writes up to the given number have ended. What they held is durable, and nothing that came
-// later: the term (durableTerm), the entries (stableTo), and the snapshot, which is then no longer pending and counts as
-// applied (appliedTo). The records are up to date, because a truncation shortens them and a newer snapshot drops them.
+// persistedTo records that the writes of all Readies up to and including number have ended. The
+// records of these writes leave log.writes. What the records hold is now durable, and nothing that
+// came later is:
+//   - The term (durableTerm).
+//   - The entries (stableTo).
+//   - The snapshot, if a record has one. That snapshot is no longer pending, and its index counts
+//     as applied (appliedTo).
 //
-// Only now may a leader count its own copy of these entries: [raft.persisted] runs after every call.
+// You may assume that the records are up to date: a truncation has shortened them, and a newer
+// snapshot has dropped them.
+//
+// Every call ends with [raft.persisted], because a leader may count its own copy of the entries
+// only now.
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

@@ -64,17 +64,28 @@ func (r *raft) sendAppends() error {
 	return nil
 }
 
-// sendAppend sends a follower one MsgApp with its next entries (raftLog.slice, Config.MaxMessageBytes), or with none if it has
-// them all. The message names the entry before them, by which the follower checks the whole history (§5.3). It carries the
-// commit index, and the round of heartbeats as Context (leader.reads.round). It promises nothing about the leader's disk
-// ([raft.send]).
+// sendAppend sends one MsgApp to the follower p.id, and records in p what is in flight.
 //
-// The caller has checked that an append is due. Afterwards the progress says what is in flight. A probe is a guess, so next
-// stays and no other append follows before an answer (probeSent). In replicate the leader expects success: next moves past the
-// entries, and they occupy the window (inflights.add, totalBytes). An empty append takes no room there.
+// You may assume that this node is the leader, and that an append to the follower is due.
 //
-// If the log no longer has what the message needs (ErrCompacted), the follower gets a snapshot instead (sendSnapshot). Other
-// errors of Storage are returned, and nothing is sent.
+// The message need not wait for the leader's disk ([raft.send]). Its fields are:
+//   - Entries: the entries from p.next up to and including r.log.last(), limited by
+//     Config.MaxMessageBytes (raftLog.slice). There are none if p.next > r.log.last().
+//   - Index and LogTerm: the index and the term of entry p.next-1. With these two the follower
+//     checks that the logs are equal up to there (§5.3).
+//   - Commit: the leader's commit index.
+//   - Context: the round of heartbeats, r.leader.reads.round.
+//
+// What changes in p depends on p.state:
+//   - ProgressProbe: p.next is a guess, and stays. p.probeSent becomes true, so no other append
+//     follows before a response.
+//   - ProgressReplicate: the leader expects success. p.next moves past the sent entries, and the
+//     append takes room in the window (inflights.add, totalBytes). An append without entries
+//     changes nothing in p.
+//
+// If the log returns ErrCompacted for the term or for the entries, the follower gets a snapshot
+// instead (sendSnapshot). After any other error of Storage, sendAppend sends nothing and returns
+// the error.
 func (r *raft) sendAppend(p *progress) error {
 	prev := p.next - 1
 	prevTerm, err := r.log.term(prev)
@@ -205,19 +216,35 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 	}
 }
 
-// handleAppendResp learns from a follower's response where their logs are equal. Responses are late, duplicated and reordered,
-// so each counts only for what it still proves (P1; [progress.become] changes the state).
+// handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
+// Responses may arrive late, twice or out of order, so p.match never falls, and p.next > p.match
+// always holds (P1). [progress.become] changes p.state.
 //
-// An acknowledgement proves the logs equal up to its Index, which may commit entries (maybeCommit). The appends that it covers
-// leave the window (inflights.freeTo). It ends a probe if it reaches the entry before next, and a pending snapshot if it
-// reaches that: the leader then replicates.
+// You may assume that this node is the leader of m.Term.
 //
-// A rejection makes the leader probe further back. The next append follows the leader's last entry whose index is at most Hint
-// and whose term is at most LogTerm, or a compacted entry if the search reaches one. But it begins no later than at the
-// rejected Index, and after match. A rejection is stale, and changes nothing, if the follower has acknowledged that Index, if
-// the present probe asks about another one, or while a snapshot is pending.
+// An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index:
+//   - p.match becomes max(p.match, m.Index). A higher p.match may commit entries (maybeCommit).
+//   - The appends up to m.Index leave the window (inflights.freeTo).
+//   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.
+//   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot.
 //
-// It returns errors of Storage.
+// A rejection says that the follower lacks the leader's entry m.Index. A rejection is stale, and
+// changes nothing, in each of these cases:
+//   - m.Index <= p.match.
+//   - The state is ProgressProbe, and m.Index != p.next-1.
+//   - The state is ProgressSnapshot.
+//
+// After any other rejection the state is ProgressProbe, and the leader probes further back:
+//
+//	p.next = max(p.match+1, min(m.Index, k+1))
+//
+// k is the highest index in the leader's log with k <= m.Hint and term(k) <= m.LogTerm. If the
+// search for k reaches an index whose term is compacted, k is that index.
+//
+// Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
+// Index 5, Hint 4 and LogTerm 2. Then k is 2, and p.next becomes 3.
+//
+// handleAppendResp returns the errors of Storage.
 func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	if m.Reject {
 		return r.handleRejection(p, m)
@@ -269,9 +296,13 @@ func (p *progress) rejected(prev, hint uint64) {
 	p.next = max(p.match+1, min(prev, hint+1))
 }
 
-// broadcastHeartbeat sends every other member a MsgHeartbeat ([raft.send]), with the round of heartbeats as Context
-// (leader.reads.round). A heartbeat has no check of the log, so its Commit covers only entries that the member is known to
-// share with the leader.
+// broadcastHeartbeat sends one MsgHeartbeat to every other member ([raft.send]).
+//
+// You may assume that this node is the leader.
+//
+// Context is the round of heartbeats, r.leader.reads.round. For a member with the progress p,
+// Commit is min(p.match, r.log.committed). A member does not check its log when a heartbeat
+// arrives, and its entries after p.match may differ from the leader's entries.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]
@@ -283,8 +314,10 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// handleHeartbeat takes the leader's commit index, which is within this log (commitTo), and answers with a deferred
-// MsgHeartbeatResp that repeats Context.
+// handleHeartbeat raises the commit index to m.Commit (commitTo), and answers with a
+// MsgHeartbeatResp that has Context = m.Context. The response waits for the disk (sendDeferred).
+//
+// You may assume that m comes from the leader of r.term, and that m.Commit <= r.log.last().
 func (r *raft) handleHeartbeat(m *Message) {
 	r.log.commitTo(m.Commit)
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})

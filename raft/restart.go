@@ -4,15 +4,21 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, for a start or restart. Everything in it is durable, and the invariants of
-// raftLog and unstable hold.
+// newRaftLog returns the log that storage holds, for a start or a restart. hard is the stored hard
+// state. The application has applied the entries up to applied.
 //
-// No entry may be applied twice: the application has the entries up to applied, and all that the snapshot covers. They are
-// committed even if the hard state says less, since its commit index isn't always synced. The log isn't searched for
-// configuration changes, so any entry may be one (lastConfIndex).
+// In the result, the invariants of raftLog and unstable hold, and:
+//   - All entries are durable, so unstable has none.
+//   - The applied and the applying index are max(applied, FirstIndex-1). The application also has
+//     all that the snapshot covers, and no entry may be applied twice.
+//   - The commit index is the maximum of hard.Commit and the applied index. hard.Commit may be the
+//     lower one, because the caller doesn't always sync a new commit index.
+//   - lastConfIndex is the last index. newRaftLog doesn't search the log, so any entry may be a
+//     configuration change.
 //
-// An error of storage is wrapped, and says which read failed. A commit or applied index beyond the last entry, which no crash
-// can cause, is ErrBadConfig.
+// If storage fails, the returned error wraps the error of storage and says which read failed. If
+// the commit or applied index is beyond the last entry, the error is ErrBadConfig: no crash can
+// cause such a state.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

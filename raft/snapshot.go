@@ -7,14 +7,22 @@ import (
 
 // Snapshots (§7): a follower whose next entry is compacted receives the state instead.
 
-// sendSnapshot sends a follower the snapshot of Storage in a MsgSnap, which needn't wait for the disk ([raft.send]). The leader
-// then sends it nothing else until the outcome is known (ProgressSnapshot, pendingSnapshot).
+// sendSnapshot sends the snapshot of Storage to the follower p.id, in a MsgSnap that need not wait
+// for the disk ([raft.send]). Afterwards p.state is ProgressSnapshot, and p.pendingSnapshot is the
+// index of the snapshot. In this state the leader sends the follower no appends.
 //
-// A snapshot is expensive, so a follower that hasn't responded lately (progress.active) gets none. Storage may also be creating
-// it still (ErrSnapshotTemporarilyUnavailable). Neither is an error: the progress shows a probe in flight, so that the
-// next answered heartbeat leads to another attempt.
+// You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
-// It returns other errors of Storage, and an error for a snapshot that doesn't cover entry p.next. An error changes nothing.
+// In two cases sendSnapshot sends nothing and returns nil:
+//   - The follower has not responded lately: p.active is false. A snapshot is expensive, so Storage
+//     is not even asked.
+//   - Storage is still creating the snapshot, and returns ErrSnapshotTemporarilyUnavailable.
+//
+// In both cases p.state becomes ProgressProbe, and p.probeSent becomes true. The follower's next
+// response to a heartbeat then leads to another attempt.
+//
+// sendSnapshot returns all other errors of Storage. It also returns an error if the index of the
+// snapshot is below p.next. After an error nothing has changed.
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
 		p.probeAfterSnapshot(false)
@@ -50,17 +58,33 @@ func (m *Message) checkSnapshot() error {
 	return nil
 }
 
-// handleSnapshot is the follower's side of a valid MsgSnap. The message may be late or repeated, and must undo nothing:
-// committed entries stay, and so does a log that has the snapshot's last entry ([raftLog.matches]), whose later entries may be
-// acknowledged. That log only learns what is committed.
+// handleSnapshot is the follower's side of a MsgSnap. The message may arrive late or twice, and
+// must undo nothing. Below, meta is m.Snapshot.Metadata.
 //
-// Any other log is replaced. It is then empty, ends at the snapshot, and is committed up to there. The snapshot is pending
-// (unstable) and goes into the next Ready in place of the entries that it covers; it isn't applied yet, and the end of an earlier
-// write no longer marks anything as durable. Its configuration takes effect at once (newMembership, switchToConfig), even if it lacks
-// this node. Messages are shared, so the log needs its own copy of the metadata (ConfState.clone), though not of the data.
+// You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
-// The answer is always a deferred MsgAppResp for the commit index, up to which the logs are equal. After an error of Storage,
-// which is returned, nothing has changed and nothing is sent.
+// There are three cases:
+//  1. meta.Index <= r.log.committed. Nothing changes.
+//  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). The commit index
+//     becomes meta.Index. All entries stay, because the follower may have acknowledged the later
+//     ones.
+//  3. Otherwise the snapshot replaces the log.
+//
+// After case 3:
+//   - The log has no entries. Its last index, committed and applying are meta.Index, and its last
+//     term is meta.Term. The applied index stays.
+//   - The snapshot is pending in unstable, and the next Ready returns the snapshot in place of the
+//     entries that it covers.
+//   - The end of an earlier write no longer marks anything as durable.
+//   - meta.ConfState is in effect (newMembership, switchToConfig), even if this node is no member
+//     of that configuration.
+//   - The log has its own copy of the metadata (ConfState.clone), because other nodes may share m.
+//     The snapshot's Data needs no copy.
+//
+// In all three cases the follower answers with a MsgAppResp that waits for the disk (sendDeferred).
+// Its Index is the commit index afterwards: the two logs are equal up to there.
+//
+// If Storage fails, handleSnapshot returns the error, changes nothing and sends nothing.
 func (r *raft) handleSnapshot(m *Message) error {
 	meta := m.Snapshot.Metadata
 	if meta.Index > r.log.committed {
@@ -90,12 +114,18 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot ends a leader's wait for a snapshot to a member, and has no effect if there is no such wait. Without the
-// report, the leader would wait forever for a lost snapshot.
+// reportSnapshot ends the leader's wait for the snapshot that it has sent to the member id. Without
+// the report, the leader would wait forever for a lost snapshot.
 //
-// The leader then probes, once a heartbeat is answered (probeSent): after the snapshot if that has arrived (SnapshotFinish),
-// and otherwise at the same compacted entry, which leads to another snapshot. Arrived is not installed, so the report proves
-// nothing about match.
+// The call changes nothing if this node is not the leader, if id is not a member, or if the
+// member's state is not ProgressSnapshot.
+//
+// Otherwise the member's state becomes ProgressProbe with probeSent set, so the next append waits
+// for a response to a heartbeat. The member's next depends on status:
+//   - SnapshotFinish: the snapshot has arrived, and next becomes pendingSnapshot+1.
+//   - Any other status: next stays at the compacted entry, which leads to another snapshot.
+//
+// match never changes here. A snapshot that has arrived may not be installed yet.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {
 		return

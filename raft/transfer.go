@@ -5,15 +5,23 @@ import "fmt"
 // Leadership transfer (dissertation §3.10). The leader stops accepting proposals, replicates its log to the target, and
 // tells it to campaign at once. If the target hasn't won after an election timeout, the leader aborts the transfer.
 
-// transferLeader handles a request to transfer leadership to a node. Any node but the leader forwards it (MsgTransferLeader),
-// and returns ErrNoLeader if it knows no leader, or with Config.DisableForwarding.
+// transferLeader handles a request to make the node to the leader.
 //
-// The target must be a voter; otherwise the error is ErrBadTransfer, and nothing changes. The last request counts (transferee),
-// and one for the leader itself ends the transfer (abortTransfer). Only a new target gets a new timeout (transferElapsed), or a
-// client that repeats its request would stop the writes for good.
+// A node that is not the leader forwards the request to its leader, in a MsgTransferLeader with
+// Context = to. If the node knows no leader, or if Config.DisableForwarding is set, the error is
+// ErrNoLeader.
 //
-// The transfer waits for nothing but the target's log. If that is complete, the target campaigns now (maybeSendTimeoutNow). If
-// not, an append to it is due now, because earlier ones may be lost (sendIfEmpty).
+// On the leader, the first case that fits applies:
+//  1. to is not a voter. The error is ErrBadTransfer, and nothing changes.
+//  2. to is the leader itself. A transfer in progress ends (abortTransfer).
+//  3. to is the transferee already. Nothing changes. If transferElapsed began again, a client that
+//     repeats its request could stop the writes forever.
+//  4. Otherwise to becomes the transferee, in place of any earlier one, and transferElapsed begins
+//     again at 0.
+//
+// In case 4 the transfer waits only for the target's log. If the target has the leader's whole log,
+// the target is told to campaign now (maybeSendTimeoutNow). Otherwise an append to the target is
+// due now (sendIfEmpty), because earlier appends may be lost.
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -48,10 +56,16 @@ func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
 }
 
-// maybeSendTimeoutNow runs when a member's match index has risen. It tells the transferee to campaign (MsgTimeoutNow,
-// [raft.send]) once no voter can refuse it for its log. The message may arrive at any time, even after the transfer was
-// aborted, and the target doesn't wait for a lease to end. So the leader has none for the rest of its term
-// (reads.leaseRevoked).
+// maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
+// both conditions hold:
+//   - p.id is the transferee.
+//   - p.match == r.log.last(), so no voter can reject the target because of its log.
+//
+// You may assume that this node is the leader. The function runs whenever p.match has risen.
+//
+// The message may arrive at any time, even after the transfer was aborted, and the target doesn't
+// wait for the end of a lease. So a leader that sends the message has no lease for the rest of its
+// term (reads.leaseRevoked).
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return
@@ -60,8 +74,11 @@ func (r *raft) maybeSendTimeoutNow(p *progress) {
 	r.send(Message{Type: MsgTimeoutNow, To: p.id})
 }
 
-// tickTransfer runs at each tick of a leader. It aborts a transfer that has lasted Config.ElectionTicks, so that the leader
-// accepts proposals again.
+// tickTransfer counts one tick in transferElapsed. When a transfer has lasted Config.ElectionTicks
+// ticks, tickTransfer aborts the transfer, so that the leader accepts proposals again.
+//
+// You may assume that this node is the leader. The function runs at each tick, also without a
+// transfer.
 func (r *raft) tickTransfer() {
 	r.leader.transferElapsed++
 	if r.leader.transferElapsed >= r.cfg.ElectionTicks {
@@ -89,8 +106,11 @@ func (r *raft) maybeTransferAfterRemoval() {
 // abortTransfer ends the transfer in progress. The leader accepts proposals again.
 func (r *raft) abortTransfer() { r.leader.transferee = None }
 
-// handleTimeoutNow handles a request to campaign at once. A node obeys only its current leader. It stores the term of the
-// request (timeoutNowTerm), and campaigns now if it can (maybeCampaignForTransfer).
+// handleTimeoutNow handles a request to campaign at once. If m.From is not this node's current
+// leader, nothing changes. Otherwise the node stores the term of the request in r.timeoutNowTerm,
+// and campaigns now if it can (maybeCampaignForTransfer).
+//
+// You may assume that m.Term == r.term.
 func (r *raft) handleTimeoutNow(m *Message) {
 	if r.lead != m.From {
 		return
@@ -99,9 +119,14 @@ func (r *raft) handleTimeoutNow(m *Message) {
 	r.maybeCampaignForTransfer()
 }
 
-// maybeCampaignForTransfer campaigns with force if the leader of the current term has asked for it (timeoutNowTerm, which is 0
-// if none has), since the other nodes stick to that leader. Only a follower with a vote does so, and only when it is
-// [raft.promotable]. A node may have to apply a configuration change first, so this function also runs whenever entries have
+// maybeCampaignForTransfer begins a campaign with force if all these conditions hold:
+//   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term. The
+//     value 0 means that no leader has asked.
+//   - This node is a follower and a voter.
+//   - This node is [raft.promotable].
+//
+// Without force, the other nodes would stick to the old leader. A node may have to apply a
+// configuration change before it is promotable, so this function also runs whenever entries have
 // been applied.
 func (r *raft) maybeCampaignForTransfer() {
 	called := r.timeoutNowTerm != 0 && r.timeoutNowTerm == r.term && r.role == StateFollower

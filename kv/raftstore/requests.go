@@ -79,12 +79,15 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 	return a, a.err
 }
 
-// byLease serves a read without the loop, if the newest view of its region (s.views) allows it: see replica.View for the steps.
-// The clock of leases is [RaftStore.now], and contextOf converts the request. The result is a [regionSnapshot] with the region
-// and the term of that view.
+// byLease serves a read without the store's loop, if the newest view of the read's region (s.views)
+// allows such a read. replica.View describes the steps. [RaftStore.now] is the clock of leases, and
+// contextOf converts rc.
 //
-// Otherwise, also if the region has no view or the engine fails, byLease returns false and leaves no engine snapshot open. The
-// loop then serves the read, or finds the right error.
+// On success byLease returns true and a [regionSnapshot] with the region and the term of the view.
+//
+// byLease returns false if the view doesn't allow the read, if the region has no view, or if the
+// engine fails. No engine snapshot stays open then. The loop will serve the read, or find the right
+// error.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

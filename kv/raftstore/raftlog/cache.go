@@ -28,11 +28,20 @@ type regionLog struct {
 // cacheFrom returns the index of the first cached entry, or the index after the last entry if the cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
-// cacheAppend makes the cache end with entries, which have just been written. Earlier cached entries stay, and the entries that
-// they replace are dropped. lastBefore is the index of the log's last entry before the write.
+// cacheAppend updates r.cache after entries have been written. lastBefore is the index of the log's
+// last entry before the write.
 //
-// Slices of the cache that callers hold don't change (G4). r.cacheBytes and l.cacheBytes always equal the size of the
-// cached entries (see cacheCount, cacheDrop).
+// You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
+//
+// Afterwards:
+//   - r.cache has the cached entries below entries[0].Index, followed by entries. The cached
+//     entries from entries[0].Index on are dropped.
+//   - Slices of the cache that callers hold have not changed (G4).
+//   - r.cacheBytes and l.cacheBytes equal the size of the cached entries again (cacheCount,
+//     cacheDrop).
+//
+// Example: the cache has 6 to 10. After an append of 7 and 8, the cache has the old 6 and the new 7
+// and 8.
 func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.Entry) {
 	from := lastBefore + 1 - uint64(len(r.cache))
 	switch first := entries[0].Index; {

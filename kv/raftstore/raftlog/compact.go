@@ -4,9 +4,13 @@ package raftlog
 
 import "fmt"
 
-// stageCompact deletes the entries up to and including upTo and sets r.staged.Truncated. A position that is not after
-// Truncated changes nothing (G3). It panics, with the region's id and both indexes in the text, if upTo is after the last entry:
-// then the caller has broken an invariant.
+// stageCompact adds to the batch the deletion of the region's entries up to and including
+// upTo.Index. r.staged.Truncated becomes upTo.
+//
+// If upTo.Index <= r.staged.Truncated.Index, nothing changes (G3).
+//
+// If upTo.Index > r.staged.Last.Index, the caller has broken an invariant, and stageCompact panics.
+// The text of the panic has the region's id and both indexes.
 func (l *engineLog) stageCompact(r *regionLog, upTo Position) {
 	if upTo.Index <= r.staged.Truncated.Index {
 		return

@@ -97,12 +97,23 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend adds an append to the batch. Once the batch is written, the engine holds each of the entries under its
-// key, and no entry after them; otherwise a restart would find entries of a deposed leader (G2). r.staged.Last is the
-// position of the last entry.
+// stageAppend adds the writes for entries to the batch. The new entries replace the region's log
+// from entries[0].Index on.
 //
-// It panics if the first entry is not after Truncated or leaves a gap after Last: then the caller has broken an
-// invariant. The text has the region, the index of that entry, and the first and the last index of the log.
+// You may assume that entries is not empty and has consecutive indexes.
+//
+// r.staged.Last becomes the position of the last new entry. Once the batch is written, the engine
+// has each new entry under its key, and no entry of the region after the last new one. Otherwise a
+// restart would find entries of a deposed leader (G2).
+//
+// Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
+//
+// stageAppend panics unless this condition holds, because the caller has then broken an invariant:
+//
+//	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
+//
+// The text of the panic has the region's id, entries[0].Index, and the first and the last index of
+// the log.
 func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	first, last := entries[0].Index, &entries[len(entries)-1]
 	if first <= r.staged.Truncated.Index || first > r.staged.Last.Index+1 {

@@ -19,14 +19,20 @@ type applier struct {
 	batch *engine.Batch // the current batch, without the applied position yet; nil before the first operation
 }
 
-// apply applies committed entries in their order (applyEntry), and answers the proposals that each one decides (entryApplied).
-// Without entries it does nothing.
+// apply applies the committed entries in their order (applyEntry), and answers the proposals that
+// each entry decides (entryApplied). If entries is empty, apply does nothing.
 //
-// A crash must neither lose nor repeat an entry (R4). So r.applied follows each entry, also one that changes nothing, and every
-// batch of data ends with the position up to which it applies. batchFor does that for a batch that is full; the last one is
-// apply's to finish (finishBatch), even if it has no operation. Raft learns the last index from inProgress.applied.
+// A crash must neither lose an entry nor repeat an entry (R4). So:
+//   - After each entry, r.applied is the position of that entry, even if the entry changes no data.
+//   - Every batch of data ends with the position of the last entry in the batch. batchFor takes
+//     care of each batch that becomes full. apply must finish the last batch (finishBatch), even if
+//     that batch has no operation.
 //
-// An error of an entry is returned, and no later entry is applied: the store must stop.
+// At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
+// from that field.
+//
+// If applyEntry returns an err, apply returns that error and applies no later entry. The store must
+// then stop.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil
@@ -46,16 +52,27 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry adds the effect of the entry after r.applied to the data. result is the answer for its proposer. Effect and result
-// must be the same on every replica (R1), so they depend on the log alone.
+// applyEntry adds the effect of the entry e to the data. Effect and result must be the same on
+// every replica (R1), so both depend only on the log.
 //
-// A write (command.Decode) goes into the batch as a whole (batchFor, engine.Batch.Append), or not at all if the region has
-// changed so that it no longer fits. If it was proposed at another Version, its result is EpochNotMatchError with the current
-// region; otherwise checkBatch gives the result. ConfVer doesn't matter: it says which stores hold the region, not what is in it. An entry
-// without data only opens a term (Raft §8). Configuration changes and other commands belong to applyConfChange and applyAdmin.
+// applyEntry returns two errors. result is the answer for the client that proposed e, and nil means
+// success. err stops the store, because a replica that skipped an entry would differ from the other
+// replicas.
 //
-// err stops the store, because a replica that skipped an entry would differ from the others. An entry with another index, or
-// one that doesn't decode, is ErrCorrupt; the latter also wraps the reason.
+// There are four kinds of entries:
+//   - A configuration change belongs to applyConfChange.
+//   - An entry without data only opens a term (Raft §8), and has no effect.
+//   - A command (command.Decode) that is not a write belongs to applyAdmin.
+//   - A write goes into the batch as a whole (batchFor, engine.Batch.Append), or not at all.
+//
+// The region may have changed since a write was proposed. The write has no effect in two cases:
+//  1. The Version in the write's epoch differs from the region's Version. result is an
+//     EpochNotMatchError with the current region. ConfVer doesn't matter: ConfVer is about the
+//     region's stores, not about its keys.
+//  2. checkBatch returns an error. result is that error.
+//
+// err is ErrCorrupt if e.Index != a.applied.Index+1, or if the command doesn't decode. In the
+// second case err also wraps the error of the decoder.
 func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	switch {
 	case e.Index != a.applied.Index+1:

@@ -70,10 +70,16 @@ func (t *ApplyTask) End() { t.ended = true }
 // store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
-// countForTask returns how many entries at the head of the queue a new task may take now. A task takes as many as it can, but only
-// writes (isWrite), which leave the region as it is. Entries are applied in order, so it takes none while earlier ones wait in
-// queue.task or merge.postponed. It also takes none while a merge has frozen the region (merge.source): the target may delete this
-// peer's records in any turn, and a task would write the applied position again.
+// countForTask returns how many entries at the head of r.queue.entries a new task may take now.
+//
+// A task takes only writes (isWrite), because a write leaves the region as it is. So the result is
+// the number of entries before the first entry that is not a write. Example: for the queue write,
+// write, split, write the result is 2.
+//
+// The result is 0 in each of these cases:
+//   - Earlier entries wait in r.queue.task or in r.merge.postponed. Entries are applied in order.
+//   - A merge has frozen the region (r.merge.source). The target may delete this peer's records in
+//     any turn, and a task would write the applied position again.
 func (r *Replica) countForTask() int {
 	if r.queue.task != nil || r.merge.postponed != nil || r.merge.source != nil {
 		return 0
@@ -103,9 +109,16 @@ func (r *Replica) StartApply() *ApplyTask {
 	return r.queue.task
 }
 
-// finishApply is the first step of each turn. Once queue.task has ended, and no earlier, its entries count as applied, just as if
-// the loop had applied them: r.applied is the last one, raft will learn of it (inProgress.applied), and the proposers have the
-// task's results (proposalQueue.entryApplied). The peer has no task afterwards.
+// finishApply takes over the results of r.queue.task. It is the first step of each turn. If the
+// peer has no task, or if the task has not ended yet, nothing changes.
+//
+// Otherwise the entries of the task count as applied, just as if the loop had applied them.
+// Afterwards:
+//   - r.applied is the position of the task's last entry.
+//   - r.inProgress.applied is the index of that entry, so raft will learn the index.
+//   - The proposer of each entry has that entry's result from the task
+//     (proposalQueue.entryApplied).
+//   - The peer has no task.
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

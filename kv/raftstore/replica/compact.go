@@ -67,9 +67,19 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies a command.CompactLog, the entry at index own. The command only allows compaction: it raises target,
-// and bytes stays proportional to the number of entries after that. It changes nothing unless it names an entry of this log
-// (TermOf) that is after target and before own. Errors come from the log.
+// applyCompactLog applies cmd, the command in the entry at the index own. The command deletes
+// nothing: it only allows a later compaction up to cmd.Index. Below, c is r.compact.
+//
+// The command has an effect only if both conditions hold:
+//   - c.target < cmd.Index < own.
+//   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
+//
+// Then c.target becomes cmd.Index. c.bytes estimates the size of the entries after c.target, so
+// c.bytes shrinks in proportion. With last as the last index of the log:
+//
+//	new bytes = old bytes * (last - new target) / (last - old target)
+//
+// applyCompactLog returns the errors of the log.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	c := &r.compact
 	if cmd.Index <= c.target || cmd.Index >= own {
@@ -85,12 +95,19 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 	return nil
 }
 
-// tickCompaction lets a leader whose log is too long (logTooLong) propose a command.CompactLog for the entry at
-// compactionIndex, if there is one.
+// tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
+// peer that doesn't lead.
 //
-// Until a proposal is applied the log looks as long as before, so only one is pending at a time (proposed). One of an earlier
-// term may be lost, so every tick of a leader begins with [compaction.enterTerm]. If raft drops the proposal or the log can't
-// be read, a later tick tries again.
+// On a leader every call begins with [compaction.enterTerm], because a proposal of an earlier term
+// may be lost. The leader then proposes a command.CompactLog for the entry at compactionIndex if
+// all these conditions hold:
+//   - The log is too long (logTooLong).
+//   - compactionIndex is not 0.
+//   - No earlier proposal is pending: r.compact.proposed <= r.applied.Index. Until a proposal is
+//     applied, the log looks as long as before.
+//
+// r.compact.proposed becomes the index of the new entry. If raft drops the proposal, or if the log
+// can't be read, proposed stays, and a later tick tries again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {
@@ -124,13 +141,22 @@ func (r *Replica) logTooLong() bool {
 	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
 }
 
-// compactionIndex returns the highest applied index up to which the leader can compact its log without costing a member a
-// snapshot (leaderStatus). A member needs no entries that it has, or that the snapshot on its way to it covers. If the leader
-// knows neither, it hasn't heard from the member in this term, and assumes floor. The log doesn't wait for a member that lags
-// too far (lagsTooFar).
+// compactionIndex returns the highest index up to which the leader can compact its log so that no
+// member needs a snapshot because of the compaction. The result is at most r.applied.Index.
 //
-// A compaction costs an entry. So the result is 0 if it would free less than an eighth of the entries between target and the
-// end of the log.
+// You may assume that this peer leads. leaderStatus has the last index and the members' progress.
+//
+// A member needs no entry up to max(Match, Snapshot): the member has these entries, or the snapshot
+// on its way covers them. If both values are 0, the leader has not heard from the member in this
+// term, and assumes r.compact.floor. The log doesn't wait for a member that lags too far behind the
+// last index (lagsTooFar).
+//
+// A compaction costs an entry, so a small compaction isn't worthwhile. Let n be the index from
+// above, and let target be r.compact.target. The result is 0 instead of n if
+//
+//	8 * (n - target) < last index - target
+//
+// n may be below target, and the result is then 0 too.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
@@ -172,10 +198,17 @@ func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }
 
-// truncateLog runs in each turn, and removes the entries that may go (Batch.Compact in w.Log; truncated). An entry may go if the leader
-// has allowed it, and its effect is durable in the data store (R6). If there are none, it writes nothing.
+// truncateLog removes the entries that the log no longer needs. It runs in each turn.
 //
-// Truncation needs no sync: a crash that undoes it leaves a longer log, which does no harm. Errors come from the log (TermOf).
+// An entry may go if the leader has allowed its removal, and if its effect is durable in the data
+// store (R6). These are the entries up to and including min(r.compact.target, r.compact.durable).
+// w.Log gets their removal (Batch.Compact), and r.compact.truncated becomes the position of the
+// last removed entry. If these entries are gone already, truncateLog writes nothing.
+//
+// The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
+// harm.
+//
+// truncateLog returns the errors of the log (TermOf).
 func (r *Replica) truncateLog(w *Work) error {
 	c := &r.compact
 	upTo := min(c.target, c.durable)

@@ -23,12 +23,18 @@ type followerReads struct {
 	asLeader   uint64 // set by Replica.heard, when a follower asks for a read index
 }
 
-// ReplicaRead is Read for a client that accepts any replica; on a leader the two are the same. Any other peer queues and counts the
-// read as Read does, and answerReads answers it, with the term 0. The peer records the term in followerReads.asFollower.
+// ReplicaRead accepts a read from a client that allows any replica to serve the read. On a leader,
+// ReplicaRead does the same as Read.
 //
-// A request that fails [Replica.check] gets that error. NotLeaderError says that no leader is known, or that reads of an earlier
-// term are pending: the next turn must fail those, and would take them for reads of this term if one were accepted now. Otherwise
-// the error is region.BusyError if Limits.MaxReads reads are pending.
+// Any other peer queues and counts the read as Read does, and stores its current term in
+// followerReads.asFollower. Later answerReads answers the read, with the term 0.
+//
+// Such a peer refuses the read in these cases. The first case that fits gives the error:
+//  1. The request fails [Replica.check]: the error of the check.
+//  2. The peer knows no leader: NotLeaderError.
+//  3. Reads of an earlier term are pending: NotLeaderError. The next turn must fail those reads. If
+//     the peer accepted a read now, the turn would take them for reads of this term.
+//  4. Limits.MaxReads reads are pending: region.BusyError.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -47,9 +53,13 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether the pending reads of a peer that doesn't lead may still be answered: it has accepted a
-// follower read in the current term, and knows the leader. If not, the next turn fails them, because a new leader doesn't know that
-// it must suspend its lease for them.
+// servesFollowerReads reports whether a peer that doesn't lead may still answer its pending reads.
+// The result is true if both conditions hold:
+//   - The peer has accepted a follower read in the current term (followerReads.asFollower).
+//   - The peer knows the leader.
+//
+// If the result is false, the next turn fails the pending reads. A new leader doesn't know that it
+// must suspend its lease for these reads.
 func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
@@ -65,10 +75,14 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether a client may have read an entry after index on a follower of this leader. Followers apply
-// whatever raft has committed, but they serve reads only in a term in which one has asked for a read index
-// (followerReads.asLeader). Readers have no lease while this holds for their applied index, or they could see an older value
-// afterwards.
+// followersMayShow reports whether a client may have read an entry after index on a follower of
+// this leader. The result is true if both conditions hold:
+//   - A follower has asked this leader for a read index in the current term
+//     (followerReads.asLeader). In other terms no follower serves reads.
+//   - Raft's commit index is above index. Followers apply whatever raft has committed.
+//
+// While the result is true for the readers' applied index, the readers have no lease. Otherwise a
+// client could read a new value on a follower, and then an older value on the leader.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

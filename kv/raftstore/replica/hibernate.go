@@ -52,14 +52,18 @@ func (r *Replica) wakeMembers(w *Work) {
 // Touch reports that a client uses the region. Its leader doesn't hibernate soon.
 func (r *Replica) Touch() { r.idle.ticks = 0 }
 
-// CanHibernate reports whether this peer leads a region that has been idle for HibernateTicks (idle.ticks), and for which ticks
-// have nothing left to do. HibernateTicks 0 turns hibernation off. Ticks are still needed
-//
-//   - while this peer has work (isSettled), or its log has grown since the last tick (idle.last);
-//   - to repeat messages, until every other member, learners included, is active and has the whole log (raft.Status);
-//   - to take members off followers.down and followers.pending;
-//   - to end a leadership transfer;
-//   - to start a compaction that is due and possible (logTooLong, compactionIndex).
+// CanHibernate reports whether this peer is a leader that needs no more ticks. The result is true
+// if all these conditions hold:
+//   - Hibernation is on: HibernateTicks is not 0.
+//   - This peer leads, and the region has been idle long enough: r.idle.ticks >= HibernateTicks.
+//   - This peer has no work left (isSettled).
+//   - The log has not grown since the last tick: the last index is r.idle.last.
+//   - Every other member, voter or learner, is active and has the whole log (raft.Status).
+//     Otherwise ticks must repeat messages.
+//   - r.followers.down and r.followers.pending are empty. Only ticks take members off these lists.
+//   - No leadership transfer is in progress. Only ticks end a transfer that fails.
+//   - No compaction is both due (logTooLong) and possible (compactionIndex). Only a tick starts a
+//     compaction.
 func (r *Replica) CanHibernate() bool {
 	if r.cfg.HibernateTicks == 0 || r.idle.ticks < r.cfg.HibernateTicks || !r.node.IsLeader() || !r.isSettled() {
 		return false
@@ -104,28 +108,45 @@ func (r *Replica) addIncarnation(messages []Message) {
 	}
 }
 
-// CanFollow reports whether this peer can hibernate after a message that it has just processed. Only the last append of its present
-// leader allows that: a MsgApp of the current term with an Incarnation. No further message will come, so the peer's log must end at
-// the message's Index, and the peer must have nothing left to do (isSettled).
+// CanFollow reports whether this peer can hibernate after the message m. Only the leader's last
+// append before hibernation allows a follower to hibernate.
+//
+// You may assume that the peer has just processed m.
+//
+// The result is true if all these conditions hold:
+//   - m is a MsgApp of the current term from this peer's present leader, and m.Incarnation is not
+//     0.
+//   - The peer's log ends at m.Raft.Index. No further message will bring entries.
+//   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
 	return m.Incarnation != 0 && m.Raft.Type == raft.MsgApp && m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID &&
 		m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether a message ends the hibernation of this peer. Every message does, unless it can have no effect (checkMessage
-// refuses it), or merely acknowledges the last messages of this leader in its term: a MsgHeartbeatResp, or a MsgAppResp without
-// Reject. These responses always come: if they woke the leader, no region would stay asleep.
+// Wakes reports whether the message m ends the hibernation of this peer. Every message does, with
+// two exceptions:
+//   - checkMessage refuses m, so m can have no effect.
+//   - This peer leads, m has the current term, and m is a MsgHeartbeatResp or a MsgAppResp without
+//     Reject. Such responses to the leader's last messages always come. If they woke the leader, no
+//     region would stay asleep.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation, before the peer processes anything else. at is the time at which the store's last tick was due, never
-// before tickedAt. silent is the number of ticks since this store has heard from the leader's store.
+// Wake ends the hibernation of this peer. at is the time at which the store's last tick was due.
+// silent is the number of ticks since this store has heard from the leader's store.
 //
-// Raft must learn of the time that has passed (SkipTicks, one tick for each Config.TickInterval). A leader counts all of it, or it
-// would trust an old lease. A follower's timeouts run from the last sign of life of the leader's store. Afterwards tickedAt is at,
-// and idle has no ticks and no incarnation, so appends no longer tell followers to hibernate.
+// You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
+//
+// Raft must learn how many ticks have passed (SkipTicks). Let missed be (at - r.tickedAt) /
+// Config.TickInterval.
+//   - A leader skips missed ticks. With fewer ticks the leader would trust an old lease.
+//   - Any other peer skips min(silent, missed) ticks. A follower's timeouts run from the last sign
+//     of life of the leader's store.
+//
+// Afterwards r.tickedAt is at. r.idle has no ticks and no incarnation, so appends no longer tell
+// the followers to hibernate.
 func (r *Replica) Wake(at time.Duration, silent int) {
 	missed := int((at - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

@@ -116,15 +116,21 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot decides about the snapshots received since the last turn, and empties install.received. taken is the one that
-// raft took, with the file name as Data, or nil. The files of the others are discarded (Work.Discards).
+// acceptSnapshot decides about the snapshots in r.install.received, which have arrived since the
+// last turn, and empties that list. taken is the snapshot that raft has accepted, or nil.
+// taken.Data is the name of that snapshot's file.
 //
-// From this turn's write to the log on, a restart must find the taken snapshot instead of the old log (Batch.Install with
-// snapshot.EncodeHeader, after ensureLogExists). The replica has the snapshot's region at once ([Replica.adopt]) but not its
-// data, so raft must apply nothing (PauseApply) until the installation, which starts in this turn (startPending, startInstall),
-// has ended. Proposals that the snapshot decides get their answers (snapshotAccepted).
+// The file of every other received snapshot goes to w.Discards.
 //
-// Errors come from the encoding.
+// For the taken snapshot, afterwards:
+//   - w.Log has the installation (Batch.Install with snapshot.EncodeHeader, after ensureLogExists).
+//     Once w.Log is written, a restart finds the snapshot instead of the old log.
+//   - The proposals that the snapshot decides have their answers (snapshotAccepted).
+//   - The replica has the snapshot's region ([Replica.adopt]), but not yet the data. So raft
+//     applies nothing (PauseApply) until the installation has ended.
+//   - The installation starts in this turn (startPending, startInstall).
+//
+// acceptSnapshot returns the error of the encoding.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil
@@ -161,11 +167,17 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall runs in each turn, and adds the current snapshot to Work.Installs once (startPending). Install.Records is a new
-// batch with what makes the data valid when it is complete: this peer with the snapshot's region and configuration (PutRecord),
-// and the snapshot's position as the applied one (PutApplied).
+// startInstall asks the store to install the snapshot r.install.current. It runs in each turn, but
+// acts only if r.install.startPending is set, and then clears startPending. So each snapshot starts
+// once.
 //
-// From now on an engine snapshot may mix old and new data. Readers notice that because install.started grows.
+// w.Installs gets a copy of the current snapshot. Install.Records of the copy is a new batch, which
+// makes the data valid when the data is complete. The batch has:
+//   - The record of this peer, with the snapshot's region and configuration (PutRecord).
+//   - The snapshot's position as the applied position (PutApplied).
+//
+// r.install.started grows by one. From now on an engine snapshot may mix old and new data, and
+// readers notice the danger by that counter.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -179,9 +191,14 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed reports that the snapshot in a file is installed and durable in the data store. The peer then continues from the
-// snapshot's position: no snapshot is current, raft applies entries again (PauseApply), and the next turn cleans up
-// (install.installed). If the peer is not installing that file, Installed changes nothing and returns false.
+// Installed tells the peer that the snapshot in file is installed and durable in the data store. If
+// the peer is not installing that file, Installed changes nothing and returns false.
+//
+// Otherwise Installed returns true, and afterwards:
+//   - r.applied is the position of the snapshot.
+//   - r.install.current is nil.
+//   - Raft applies entries again (PauseApply).
+//   - r.install.installed is file, so that the next turn cleans up.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -205,14 +222,20 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall continues an installation after a restart. recorded is the install record in the log, or nil if there is none.
+// resumeInstall continues an installation after a restart. recorded is the install record in the
+// log. If recorded is nil, there is nothing to do.
 //
-// The record may outlive its installation, and to install again would undo later entries. The applied position, which an
-// installation writes last, tells the two cases apart. A finished installation only needs its cleanup (install.installed). An
-// unfinished one is current again ([Replica.adopt]) and starts over (startPending); the raft node doesn't exist yet, and will
-// start paused.
+// You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
+// will start paused if a snapshot is current.
 //
-// Errors are those of snapshot.DecodeHeader.
+// The record may still exist after its installation has finished. A second installation would then
+// undo later entries. An installation writes the applied position last, so there are two cases:
+//   - r.applied.Index >= the index of the snapshot. The installation has finished, and only its
+//     cleanup remains: r.install.installed becomes recorded.File.
+//   - Otherwise the installation is unfinished. The snapshot becomes current again
+//     ([Replica.adopt]), and the installation will start from the beginning (startPending).
+//
+// resumeInstall returns the errors of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
 	if recorded == nil {
 		return nil

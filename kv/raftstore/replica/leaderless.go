@@ -66,9 +66,14 @@ func (r *Replica) MayLag() bool {
 	return r.silence.ticks > r.cfg.Raft.ElectionTicks || r.installing() || r.applied.Index < r.node.LastIndex()
 }
 
-// RemovedFrom reports whether another state of this region proves that this peer was removed: it doesn't list the peer, and is
-// newer than every state of which the peer was a member. An older state proves nothing, because the peer may have been added since.
-// A peer without data knows of its membership only from messages (silence.confVer).
+// RemovedFrom reports whether current, another state of this region, proves that this peer was
+// removed. The result is true if both conditions hold:
+//   - current.Peers doesn't contain this peer.
+//   - current has a higher ConfVer than every state of which the peer is known to be a member. An
+//     older state proves nothing, because the peer may have been added later.
+//
+// The peer knows of such states from r.region and from messages (r.silence.confVer). A peer without
+// data has only the messages.
 func (r *Replica) RemovedFrom(current region.Region) bool {
 	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(current.Peers, r.peer)

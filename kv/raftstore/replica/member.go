@@ -100,16 +100,28 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	return r.node.TransferLeader(to)
 }
 
-// applyConfChange applies an entry that changes the members (decodeConfChange), so that raft and the region agree on them at this
-// index, on every replica. Afterwards a.conf is raft's new configuration, a.region has each member once, and its ConfVer has grown
-// by one. The record has both, in the batch of the applied position (batchFor), so a crash can't separate them. A peer that is no
-// longer a member knows it (detectRemoval). Copies of the region share its list of peers, so that list must not change.
+// applyConfChange applies the entry e, which changes the members (decodeConfChange). Raft and the
+// region then agree on the members at this index, on every replica. result is the answer for the
+// proposer. err stops the store, and is returned only if e doesn't decode.
 //
-// A change was checked against the members at its proposal. If ConfVer has changed since (EpochNotMatchError), or raft refuses the
-// change, nothing changes, and that error is the result for the proposer. err stops the store: the entry doesn't decode.
+// In two cases nothing changes:
+//   - The ConfVer of the change differs from the region's ConfVer: the members have changed since
+//     the proposal was checked. result is an EpochNotMatchError.
+//   - Raft refuses the change. result is raft's error.
 //
-// Only the first of raft's Changes concerns the region; a second one demotes a voter, which stays a peer (joint.go). An entry
-// without Changes is raft's own. It leaves a joint configuration, and neither checks nor changes the region.
+// Otherwise, afterwards:
+//   - a.conf is raft's new configuration.
+//   - a.region has each member exactly once, and its ConfVer has grown by one. The old list of
+//     peers has not changed, because copies of the region share that list.
+//   - The record has a.conf and a.region. The record is in the same batch as the applied position
+//     (batchFor), so a crash can't separate the two.
+//   - A peer that is no longer a member knows of its removal (detectRemoval).
+//
+// Only the first of raft's Changes concerns the region. A second change makes a voter a learner,
+// which stays a peer of the region (joint.go).
+//
+// An entry without Changes comes from raft itself, and ends a joint configuration. For such an
+// entry ConfVer is not checked, and a.region stays as it is. The other rules above apply.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -174,9 +186,12 @@ func (r *Replica) tickRemoval() {
 // removalElections is the number of election timeouts for which a removed peer keeps voting.
 const removalElections = 4
 
-// ReadyToDestroy reports whether the store may destroy this peer: it was removed (r.removed) more than removalElections election
-// timeouts ago, so the others no longer need its vote. A peer that is installing a snapshot is not ready, because the installation
-// would write data after the deletion.
+// ReadyToDestroy reports whether the store may destroy this peer. The result is true if all these
+// conditions hold:
+//   - The peer was removed: r.removed is not nil.
+//   - r.removed.ticks > removalElections * ElectionTicks. After so many election timeouts the other
+//     peers no longer need this peer's vote.
+//   - The peer is not installing a snapshot. An installation would write data after the deletion.
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
@@ -192,15 +207,18 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds to w the end of this peer, so that no caller waits for it and no restart brings it back:
+// Destroy adds the end of this peer to w. Afterwards no caller waits for the peer, and no restart
+// brings the peer back:
+//   - All pending requests have their answers (FailPending with removedReason).
+//   - The received snapshots are discarded (discardSnapshots).
+//   - One batch deletes the peer's data ([Replica.deleteRange]), deletes its applied position
+//     (appliedKey in engine.Meta), and makes its record a tombstone.
+//   - Other regions keep their data. A peer that is not Initialized has no data, although its empty
+//     range means all keys.
+//   - The last view in w.Views has only the region, the peer, and Removed.
 //
-//   - Pending requests have their answers (FailPending with removedReason), and received snapshots are discarded
-//     (discardSnapshots).
-//   - One batch deletes the data that the peer has ([Replica.deleteRange]) and its applied position (appliedKey in engine.Meta),
-//     and makes its record a tombstone. Other regions keep their data.
-//   - The last of w.Views has only the region, the peer, and Removed.
-//
-// The log stays: until that batch is durable, a crash may restore the peer.
+// The peer's log stays. Until the batch is durable, a crash may restore the peer, which then needs
+// its log.
 func (r *Replica) Destroy(w *Work) {
 	r.FailPending(removedReason, w)
 	r.discardSnapshots(w)

@@ -65,14 +65,21 @@ type merging struct {
 	ended     bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region into a neighbour (command.PrepareMerge), at the present epochs of both. The caller has
-// checked that this peer leads. If Merge returns nil, the request with this id is answered when the merge has ended here. After an
-// error nothing was proposed, and the client gets that error.
+// Merge proposes to merge this region into its neighbour target. The command.PrepareMerge has the
+// present epochs of both regions.
 //
-// An impossible merge fails with the error of checkMerge. A possible one fails with BusyError unless every peer, learners included,
-// has this leader's whole log (raft.Status): after the merge, no leader is left to send it. Other errors come from the proposal.
+// You may assume that this peer leads.
 //
-// As for a split, readers must have no lease from the proposal on (r.split).
+// If Merge returns nil, the request id waits, and gets its answer when the merge has ended on this
+// store. As with a split, readers must have no lease from the proposal on. So r.split is the
+// position of the new entry.
+//
+// After an error nothing was proposed, and the client gets the error. The first case that fits
+// gives the error:
+//  1. The merge is impossible: the error of checkMerge.
+//  2. Some peer, voter or learner, lacks entries of this leader's log (raft.Status): BusyError.
+//     After the merge no leader would be left to send these entries.
+//  3. The proposal fails: the error of the proposal.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
 		return err
@@ -116,14 +123,21 @@ func (r *Replica) allHaveLog() bool {
 	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
 }
 
-// applyPrepareMerge applies the PrepareMerge at this position. It freezes the source, so that its data is final and no client uses
-// it. If the epoch has changed since the proposal, or the configuration is joint, nothing changes, and the result is
-// EpochNotMatchError with a.region.
+// applyPrepareMerge applies the PrepareMerge c in the source. at is the position of the entry. The
+// command freezes the source: its data is final, and no client uses the region. The returned error
+// is the answer for the proposer.
 //
-// A frozen region has the frozenEpoch and a.merge.source, also after a restart (Record). Its pending reads have failed with the
-// error of CheckMerging. The request for the merge waits for the outcome, so it is in a.merge.requests and no longer in
-// a.proposals. The followers learn at once that the entry is committed (BroadcastCommit), because the target's leader may be on one
-// of their stores.
+// If c.Epoch differs from the region's epoch, or if the configuration is joint, nothing changes.
+// The error is then an EpochNotMatchError with a.region.
+//
+// Otherwise, afterwards:
+//   - a.region has the frozenEpoch, and a.merge.source describes the merge. The Record has both, so
+//     the region is still frozen after a restart.
+//   - The pending reads have failed with the error of CheckMerging.
+//   - The request for this merge has moved from a.proposals to a.merge.requests, where the request
+//     waits for the outcome.
+//   - The followers learn at once that the entry is committed (BroadcastCommit), because the
+//     target's leader may be on a follower's store.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -145,21 +159,28 @@ func (r *Replica) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
 }
 
-// applyCommitMerge applies a CommitMerge in the target. It takes effect only at the epoch that it names, or the source could never
-// know that a rollback is safe; at another one the result is EpochNotMatchError with a.region. A peer that is no longer a member
-// (isMember) ignores it.
+// applyCommitMerge applies the CommitMerge c in the target. result is the answer for the proposer,
+// and err stops the store.
 //
-// Otherwise the source's peer (Config.Peer) is readyToMerge, but may never get PrepareMerge itself ([Replica.freeze]). Afterwards:
+// In two cases nothing changes:
+//  1. c.Epoch differs from the target's epoch. result is an EpochNotMatchError with a.region.
+//     Without this rule the source could never know that a rollback is safe.
+//  2. This peer is no longer a member (isMember). result is nil.
 //
-//   - a.region has the keys of both. Its Version is one more than the target's or the frozen source's, whichever is higher,
-//     so it replaces both in every cache. No data is copied or deleted.
-//   - Its Merged is the target's list, the source's list and the source's id, cut to the last maxMerged. Copies of the regions
-//     share the old lists, which must not change.
-//   - A restart finds the whole merge or none of it: one batch has the target's record and a tombstone with the source's region,
-//     and deletes the source's applied position (appliedKey).
+// Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. That
+// peer may never get the PrepareMerge itself, so the target freezes the source ([Replica.freeze]).
+// Afterwards:
+//   - a.region has the keys of both regions. No data is copied or deleted.
+//   - Its Version is max(the target's Version, the frozen source's Version) + 1. So the merged
+//     region replaces both regions in every cache.
+//   - Its Merged has the target's list, then the source's list, then the source's id. Only the last
+//     maxMerged ids stay. The old lists have not changed, because copies of the regions share them.
+//   - One batch has the target's record, has a tombstone with the source's region, and deletes the
+//     source's applied position (appliedKey). So a restart finds the whole merge, or nothing of the
+//     merge.
 //   - The source's peer has ended (endMerged).
 //
-// err stops the store: the error of freeze, or ErrCorrupt if the regions fail checkMerge.
+// err is the error of freeze, or ErrCorrupt if the two regions fail checkMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil
@@ -183,12 +204,18 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has applied all entries before its PrepareMerge at index. The
-// target asks again until it has.
+// readyToMerge reports whether this peer, the source of a merge, has applied all entries up to
+// index-1. index is the index of the source's PrepareMerge. The target calls readyToMerge again and
+// again until the result is true.
 //
-// The source's leader may be gone, so the peer must get there alone (CommitTo). The CommitMerge proves that the entries before
-// index are in this log and committed. It proves nothing about this log's entry at index. A peer that is not Initialized, or is
-// installing a snapshot, isn't ready, and its log must be left alone.
+// You may assume that the entries up to index-1 are in this log and are committed: the target's
+// CommitMerge proves both. You may assume nothing about this log's entry at index.
+//
+// The source's leader may be gone. So readyToMerge itself tells raft which entries are committed
+// (CommitTo).
+//
+// If the peer is not Initialized, or is installing a snapshot, the result is false, and raft must
+// be told nothing.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -246,9 +273,16 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 // Ended reports whether the region was merged into its target, which has this peer's data and has written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge applies a RollbackMerge in the source. It ends only the merge whose PrepareMerge it names: a late one must not
-// unfreeze the next merge. The region then serves again, also after a restart, and its Version has grown by one. The requests in
-// a.merge.requests have failed with an EpochNotMatchError that names the new a.region.
+// applyRollbackMerge applies the RollbackMerge c in the source.
+//
+// c.Index and c.Term name the entry of a PrepareMerge. Nothing changes unless the region is frozen
+// and a.merge.source.Prepared is that position. A late rollback must not end the next merge.
+//
+// Otherwise, afterwards:
+//   - The region is no longer frozen, and its Version has grown by one. The record has both
+//     changes, so they survive a restart.
+//   - The requests in a.merge.requests have failed with an EpochNotMatchError that names the new
+//     a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	if m := a.merge.source; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return

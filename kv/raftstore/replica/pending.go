@@ -31,10 +31,18 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 // push adds a new proposal.
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
-// entryApplied answers (Work.answer) and removes the proposals whose outcome is known now that the entry (index, term) is
-// applied with the result err. The proposal of this very entry gets that result, with the term. No entry of an earlier term can
-// follow it in any committed log, so such proposals are lost, whatever their index: region.StaleCommandError. The others keep
-// waiting.
+// entryApplied answers the proposals whose outcome is now known (Work.answer), and removes them
+// from the queue. The entry at index with term has just been applied, and err is the result of that
+// entry.
+//
+// For a proposal p:
+//   - If p.index == index and p.term == term, the entry is p's own. The answer has err and term.
+//   - If p.term < term, p is lost, whatever its index: terms never fall along a committed log. The
+//     answer is a region.StaleCommandError.
+//   - Otherwise p keeps waiting.
+//
+// Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
+// The first two proposals are lost, and the third keeps waiting.
 func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	n := 0
 	for n < len(q.queue) && q.queue[n].term < term {
@@ -48,10 +56,15 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted answers and removes the proposals that no applied entry will decide, because a snapshot replaces the log up
-// to a position. A snapshot doesn't tell which entries it contains, so a proposal that may be one of them, by index and by
-// term, is a region.UndeterminedError. Any other of an earlier term than the snapshot's last entry can't follow that
-// entry, and is lost: region.StaleCommandError. The others keep waiting.
+// snapshotAccepted answers the proposals that no applied entry will decide, and removes them from
+// the queue. A snapshot has replaced the log up to the position upTo.
+//
+// For a proposal p, the first case that fits applies:
+//  1. p.index <= upTo.Index and p.term <= upTo.Term. The snapshot may contain p's entry, but
+//     doesn't tell. The answer is a region.UndeterminedError.
+//  2. p.term < upTo.Term. p's entry can't follow the snapshot's last entry, so p is lost. The
+//     answer is a region.StaleCommandError.
+//  3. Otherwise p keeps waiting.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -105,11 +118,15 @@ func (q *proposalQueue) cancel(id uint64) bool {
 	return false
 }
 
-// expireCancelled answers the cancelled proposals with UndeterminedError, except those of leadTerm, the term in which this peer
-// leads (0 if it does not lead). While the peer leads in the term of a proposal, the outcome will be known soon, and the caller
-// may hold latches until then.
+// expireCancelled answers cancelled proposals with UndeterminedError, and removes them from the
+// queue. leadTerm is the term in which this peer leads, or 0 if the peer doesn't lead.
 //
-// Each turn of each peer calls expireCancelled, so it must be cheap when no proposal is cancelled.
+// A cancelled proposal p with p.term == leadTerm keeps waiting. Its outcome will be known soon, and
+// the caller may hold latches until then. A later call with another leadTerm must answer p.
+// Proposals that are not cancelled keep waiting too.
+//
+// Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
+// cancelled.
 func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	if q.cancelled == 0 {
 		return

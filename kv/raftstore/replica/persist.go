@@ -8,13 +8,22 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds a Ready to the work of a turn, which may already hold other peers' work. When the work is carried out, every
-// promise of the Ready must be on disk before its message leaves (buildMessages), at the cost of a sync only if some Ready of
-// the turn needs one.
+// persist adds the Ready rd to w, the work of a turn. w may already hold the work of other peers,
+// and that work must stay.
 //
-// A large write is split, and a crash may keep only its beginning. So Work.Log gets the snapshot (acceptSnapshot), the entries
-// (appendEntries) and a changed hard state in this order. The hard state may be the region's first write (ensureLogExists).
-// acceptSnapshot also runs for a Ready without a snapshot, since raft may have refused one; its error is returned.
+// w.Log gets three things, in this order. The order matters because a large write is split, and a
+// crash may keep only the first part.
+//  1. The snapshot (acceptSnapshot). acceptSnapshot must run even if rd has no snapshot, because
+//     raft may have refused a received one.
+//  2. The entries (appendEntries).
+//  3. The hard state, if rd has one. The hard state may be the region's first write
+//     (ensureLogExists).
+//
+// Every promise of rd must be on disk before the message with that promise leaves. So the immediate
+// messages of rd go to w.Immediate, and the deferred ones go to w.Deferred (buildMessages).
+// w.Durability is engine.Synced if and only if rd or an earlier Ready of the turn needs a sync.
+//
+// persist returns the error of acceptSnapshot.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	if err := r.acceptSnapshot(rd.Snapshot, w); err != nil {
 		return err

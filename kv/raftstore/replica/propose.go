@@ -12,13 +12,18 @@ import (
 	"tinykv/raft"
 )
 
-// Propose asks raft to replicate a batch as a command.Write, with the region's present epoch: the region may change before the
-// entry is applied. If Propose returns neither done nor an error, the request with this id waits for its entry
-// ([Replica.propose]), and the Work of a later turn answers it. The caller must not change the batch afterwards.
+// Propose asks raft to replicate batch as a command.Write. The command carries the region's present
+// epoch, because the region may change before the entry is applied.
 //
-// After an error the write never takes effect, and the client gets that error. It comes from checkWrite or propose, or is
-// engine.ErrTooLarge if the command can't be encoded. An empty batch that passes the checks needs no entry: done is true, and
-// the write has succeeded.
+// You may assume that the caller doesn't change batch afterwards.
+//
+// There are three outcomes:
+//   - err is not nil. The write never takes effect, and the client gets err. The error comes from
+//     checkWrite or from propose, or is engine.ErrTooLarge if the command can't be encoded.
+//   - done is true. The batch has passed checkWrite and is empty. The write has succeeded without
+//     an entry.
+//   - Otherwise the request id waits for its entry ([Replica.propose]). The Work of a later turn
+//     has the answer.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
 		return err == nil, err
@@ -57,10 +62,19 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose runs right after a proposal to raft, of any kind, and gets its result. If err is nil, the entry is the last one of
-// this leader's log, and the request with this id waits for it in r.proposals. Otherwise the returned error is the answer. A
-// proposal that raft dropped (raft.ErrProposalDropped) is a region.BusyError, because the client may try again; other errors
-// stay as they are.
+// propose makes the request id wait for the entry that the caller has just proposed to raft. The
+// proposal may be of any kind, and err is what raft returned for the proposal.
+//
+// You may assume that, if err is nil, this peer leads and the new entry is the last one in its log.
+//
+// The result depends on err:
+//   - nil: the request waits in r.proposals with the index and the term of the new entry. The
+//     result is nil.
+//   - An error that wraps raft.ErrProposalDropped: the result is a region.BusyError, because the
+//     client may try again.
+//   - Any other error: the result is err.
+//
+// After an error the request doesn't wait, and the result is the client's answer.
 func (r *Replica) propose(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):

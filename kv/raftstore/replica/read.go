@@ -49,12 +49,16 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// requestReadIndex runs in each turn, and asks raft for one read index for all queued reads, if there are any. They must not
-// share the request of earlier reads, whose round may have begun before they arrived, and no late answer may be mistaken for
-// theirs.
+// requestReadIndex asks raft for one read index for all reads in r.reads.queued. These reads become
+// one new batch in r.reads.requested. The function runs in each turn, and does nothing if no read
+// is queued.
 //
-// If raft returns an error, this peer no longer leads. The reads stay queued, and handleRoleChange refuses them in the next
-// turn.
+// The queued reads never join an earlier batch, because the round of that batch may have begun
+// before the reads arrived. The new batch has a number that no earlier batch had, so that no late
+// answer is taken for the answer to the new batch.
+//
+// If raft returns an error, this peer no longer leads. The reads then stay queued, and
+// handleRoleChange refuses them in the next turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
@@ -68,8 +72,11 @@ func (r *Replica) requestReadIndex() {
 	q.queued = nil
 }
 
-// confirmReads takes raft's answers to requestReadIndex. Each confirms the batch of its number, and says which index that batch
-// has to wait for. An answer without a batch is ignored: its reads were refused or cancelled.
+// confirmReads handles states, raft's answers to requestReadIndex. Answers may come in any order.
+//
+// An answer confirms the batch in r.reads.requested whose number is the answer's RequestID. That
+// batch moves to r.reads.confirmed, and must wait there until the answer's Index is applied. An
+// answer without such a batch is ignored: the reads of that batch were refused or cancelled.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -86,9 +93,15 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the confirmed reads whose index is applied (Work.answerRead, with leadTerm), oldest first. They no longer
-// count as pending. The data store will hold what is applied, because Data precedes Answers in Work. The installation of a
-// snapshot needs no check here: the applied index doesn't rise until it has ended.
+// answerReads answers the reads of each batch in r.reads.confirmed with index <= r.applied.Index,
+// oldest first (Work.answerRead, with r.leadTerm). The answered reads leave the queue and no longer
+// count in r.reads.count.
+//
+// You may assume two things:
+//   - The data store has all applied entries when the answers leave, because Data comes before
+//     Answers in Work.
+//   - r.applied doesn't rise while a snapshot is being installed, so an installation needs no check
+//     here.
 func (r *Replica) answerReads(w *Work) {
 	q := &r.reads
 	n := 0

@@ -76,13 +76,23 @@ func (t *OutgoingSnapshots) Release() {
 	t.live = nil
 }
 
-// makeSnapshot implements raft's Storage.Snapshot. The metadata must describe exactly the data that will be sent, and the
-// replica's own fields may be a turn ahead of the data store. So both come from one new engine snapshot (readState). That stays
-// open in cfg.Outgoing (OutgoingSnapshots.add), and Data is its id there: 8 bytes, big endian. No client data is read here.
+// makeSnapshot implements raft's Storage.Snapshot. It opens one new engine snapshot of the data
+// store, and reads no client data.
 //
-// The error is raft.ErrSnapshotTemporarilyUnavailable if the limit of outgoing snapshots is reached, or if this peer has no
-// complete data: it waits for its first snapshot, installs one, or was removed. Other errors come from readState and the
-// data store. No engine snapshot stays open after an error.
+// The result has two parts:
+//   - Metadata has the applied position and the configuration in the engine snapshot (readState).
+//     The metadata must describe exactly the data that will be sent, and the fields of r may be one
+//     turn ahead of the data store.
+//   - Data is the id under which the engine snapshot stays open in cfg.Outgoing
+//     (OutgoingSnapshots.add): 8 bytes, big endian.
+//
+// The error is raft.ErrSnapshotTemporarilyUnavailable in each of these cases:
+//   - cfg.Outgoing has reached its limit of snapshots.
+//   - This peer has no complete data: the peer waits for its first snapshot, is installing a
+//     snapshot, or was removed.
+//
+// Other errors come from readState and from the data store. After an error no engine snapshot stays
+// open.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	tickets := r.cfg.Outgoing
 	if len(tickets.live) >= tickets.limit || r.installing() || !r.Initialized() || r.removed != nil {

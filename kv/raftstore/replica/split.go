@@ -38,13 +38,19 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
 }
 
-// Split proposes to split the region at its present epoch, as a command.Split. The caller has checked that this peer leads. If
-// Split returns nil, the request with this id is answered when the split is applied here ([Replica.propose]). After an error
-// nothing was proposed, and the client gets that error: ErrBadSplit if the split is impossible (checkSplit) or too large to encode,
-// or an error from the proposal.
+// Split proposes a command.Split with regions and with the region's present epoch.
 //
-// Other stores may apply the split first, and accept writes for the new regions. So readers must have no lease from the proposal
-// until the split is applied here: see splitPending.
+// You may assume that this peer leads.
+//
+// If Split returns nil, the request id waits ([Replica.propose]), and gets its answer when this
+// peer applies the split. Other stores may apply the split earlier, and accept writes for the new
+// regions. So readers must have no lease from the proposal until this peer has applied the split.
+// splitPending tells readers so, and needs the position of the new entry in r.split.
+//
+// After an error nothing was proposed, and the client gets the error:
+//   - ErrBadSplit if the split is impossible (checkSplit), or if the command is too large to
+//     encode.
+//   - Otherwise the error of the proposal.
 func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	if err := checkSplit(&r.region, regions); err != nil {
 		return err
@@ -103,12 +109,23 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion returns the regions after a split that passes checkSplit, in the order of their keys. The old region keeps the first
-// part and all its other fields. Each key of the old range is in exactly one region, and each new region has its peers on the
-// stores of the old one, in the same order.
+// SplitRegion returns all regions that exist after old is split, in the order of their keys.
+// regions describes the new ones.
 //
-// All have the same epoch, whose Version has grown by the number of new regions: clients and the scheduler keep the higher Version
-// if two regions overlap. The arguments don't change; copies of old share its list of peers.
+// You may assume that the split passes checkSplit.
+//
+// In the result:
+//   - The first region is old with the first part of the range. Apart from the range and the epoch,
+//     its fields stay.
+//   - Each key of the old range is in exactly one region.
+//   - Peer n of a new region has the id PeerIDs[n], and is on the store of old.Peers[n].
+//   - All regions have the same epoch: the old ConfVer, and Version = old Version + len(regions).
+//     If two regions overlap, clients and the scheduler keep the one with the higher Version.
+//
+// Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
+// with Version 6.
+//
+// SplitRegion changes none of its arguments. Copies of old share the list old.Peers.
 func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(regions))
 	remaining := old
@@ -126,23 +143,36 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 	return all
 }
 
-// applySplit applies a split, at the same index on every replica. The error is the answer for the proposer. A split that was
-// proposed at another epoch (EpochNotMatchError), or is impossible (checkSplit), changes nothing. Otherwise, afterwards:
+// applySplit applies the split c. Every replica does so at the same index. The returned error is
+// the answer for the proposer.
 //
-//   - a.region is what remains of the region, and the next entry applies to that.
-//   - A restart finds all regions or only the old one. So a single batch (batchFor, with room for everything) has the record of
-//     this store's peer of each region (PutRecord), and InitialPosition as the applied position of each new one (PutApplied). No
-//     data moves.
-//   - Each new peer has the role that its counterpart has in a.conf, also in a joint configuration.
-//   - a.w.Created tells the store to run the new peers. They campaign on the store that leads the old region, and need a quorum at
-//     once: the followers must not wait for a heartbeat to learn that the split is committed (BroadcastCommit).
-//   - Pending reads (a.reads) have failed with EpochNotMatchError, because their keys may be in a new region.
+// In two cases nothing changes:
+//   - c.Epoch differs from the region's epoch. The error is an EpochNotMatchError.
+//   - The split is impossible. The error comes from checkSplit.
 //
-// An EpochNotMatchError names a.region; the store adds its neighbours.
+// Otherwise, afterwards:
+//   - a.region is what remains of the region. The next entry applies to that smaller region.
+//   - One batch (batchFor, with room for everything) has the record of this store's peer of each
+//     region (PutRecord). The same batch has InitialPosition as the applied position of each new
+//     region (PutApplied). So a restart finds all regions, or only the old region. No data moves.
+//   - Each new peer has the role that the old region's peer on the same store has in a.conf. This
+//     holds for a joint configuration too.
+//   - a.w.Created has this store's new peers, so that the store runs them. Campaign is set if this
+//     peer leads the old region.
+//   - The followers learn at once that the split is committed (BroadcastCommit), because the new
+//     peers need a quorum for their campaigns.
+//   - The pending reads (a.reads) have failed with an EpochNotMatchError, because their keys may be
+//     in a new region.
 //
-// A removed peer must not come back. So this store gets no peer of a new region if a.peer is not among the old region's peers, or
-// if the new peer is superseded (Config.Superseded). Then the batch deletes that region's data ([Replica.deleteRange]), and leaves
-// its record alone.
+// Each EpochNotMatchError names only a.region. The store adds the neighbours.
+//
+// A removed peer must not come back. So this store gets no peer of a new region in each of these
+// cases:
+//   - a.peer is not among the peers of the old region.
+//   - The new peer is superseded (Config.Superseded).
+//
+// For such a new region, the batch deletes the data ([Replica.deleteRange]) and doesn't touch the
+// record.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

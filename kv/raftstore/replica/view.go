@@ -10,11 +10,16 @@ import (
 	"tinykv/raft"
 )
 
-// publish ends a turn by telling readers the present view ([Replica.view]), which becomes r.next; only Done changes
-// r.published. The view goes to Work.Views only if readers would see a difference (sameView).
+// publish tells readers the present view of this peer ([Replica.view]) at the end of a turn.
+//   - The present view becomes r.next. r.published stays: only Done changes r.published.
+//   - The view is added to w.Views only if readers would see a difference from r.published
+//     (sameView).
+//   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
+//     the lease is also revoked (RevokeLease).
 //
-// Views follow the messages of the turn, and a message may let another peer lead. So a lease that has become shorter, or is
-// gone, must also be revoked before them (RevokeLease).
+// A new view alone would come too late for a shorter lease. w.Views is published after the messages
+// of the turn, and a message may let another peer lead. A revocation is published before the
+// messages.
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
 	if r.next.LeaseUntil < r.published.LeaseUntil {
@@ -60,12 +65,19 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers may use the data store without asking this peer, or 0 if they must ask.
+// leaseUntil returns the time until which readers may use the data store without asking this peer.
+// No other peer can lead before this time:
 //
-// No other peer can lead for raft's LeaseTicks, each of Config.TickInterval. They count from the time at which the last tick
-// was due (tickedAt): it may have been processed late, but the promise of the quorum began on time. The data store must also
-// hold all that earlier leaders have acknowledged, which is certain once an entry of this term is applied. A removed peer has
-// no lease.
+//	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
+//
+// r.tickedAt is the time at which the last tick was due. The peer may have processed that tick
+// late, but the promise of the quorum began on time.
+//
+// In each of these cases readers must ask, and the result is 0:
+//   - Raft has no lease: LeaseTicks returns 0.
+//   - The peer has applied no entry of its current term. The data store may then lack writes that
+//     earlier leaders have acknowledged.
+//   - The peer was removed.
 func (r *Replica) leaseUntil() time.Duration {
 	ticks := r.node.LeaseTicks()
 	if ticks == 0 || r.applied.Term != r.node.Term() || r.removed != nil {

@@ -43,20 +43,34 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch, which is valid until the next call, and io.EOF after the last one. Written in this order with
-// engine.Buffered, the batches leave exactly the snapshot's pairs in the region's range, in each column family of snapshotCFs.
-// Apart from the records they change nothing else.
+// Next returns the next batch of the installation, or io.EOF after the last batch. A batch is valid
+// until the next call.
 //
-// The first batch starts by deleting the region's range in these column families. Each batch has as many pairs as fit
-// into in.limit (engine.OpOverhead), and is never empty; what is left of a chunk (openPairs) waits in in.rest. The records make the data
-// valid, so they end the last batch, even beyond the limit, and only after the whole file was verified (Installer.begin, Installer.read).
+// The caller writes the batches in their order, with engine.Buffered. Afterwards the region's range
+// has exactly the snapshot's pairs, in each column family of snapshotCFs. Nothing else has changed,
+// apart from in.records.
 //
-// After io.EOF the caller makes everything durable with an empty engine.Synced batch. After a crash the installation
-// starts again with a new Installer, unless the data store contains the records: then it was complete.
+// The batches follow these rules:
+//   - The first batch begins with the deletion of the region's range in each of these column
+//     families.
+//   - Each batch has as many pairs as fit into in.limit (engine.OpOverhead). No batch is empty: a
+//     pair that is larger than the limit must be installed too.
+//   - The pairs of a chunk (openPairs) that don't fit into the batch wait in in.rest.
+//   - The last batch ends with in.records, even if the batch then exceeds the limit. The records
+//     make the data valid, so they come only after the whole file is verified (Installer.begin,
+//     Installer.read).
 //
-// Other errors: ErrMismatch if the file has another header; ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or
-// ErrTooLarge if the file is damaged; those of the file. After an error the region's data is incomplete and must not be
-// served.
+// After io.EOF the caller makes everything durable with an empty engine.Synced batch. After a crash
+// the caller starts again with a new Installer. If the data store has the records, the installation
+// was complete and doesn't start again.
+//
+// The other errors are:
+//   - ErrMismatch if the file has another header.
+//   - ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge if the file is
+//     damaged.
+//   - The errors from reading the file.
+//
+// After such an error the region's data is incomplete, and must not be served.
 func (in *Installer) Next() (*engine.Batch, error) {
 	if in.done {
 		return nil, io.EOF

@@ -77,13 +77,24 @@ func (s *Source) first() (Chunk, error) {
 	return s.finishChunk(0), nil
 }
 
-// fillChunk appends pairs of the column family snapshotCFs[s.family] to the chunk under construction (s.chunk,
-// appendPair) and returns their number. They are the pairs of the region's range from s.next on, in the order of their
-// keys: as many as fit into s.chunkBytes with the checksum (pairBytes, sumBytes), and at least one if there is any.
+// fillChunk appends pairs to s.chunk, the chunk under construction (appendPair), and returns the
+// number of these pairs.
 //
-// Afterwards s.family and s.next say where the next chunk begins: at the first pair that did not fit. If all did, it begins in
-// the next column family, at the start of the range. s.next shares no memory with an iterator, and no iterator is open. Errors
-// are those of the engine, including Iterator.Err: an iterator that has failed looks like one that has reached its end.
+// The pairs come from the column family snapshotCFs[s.family], in the order of their keys, from
+// s.next up to the end of the region's range. The first pair is always taken, whatever its size.
+// Each further pair is taken as long as the chunk, with its checksum, still fits:
+//
+//	len(s.chunk) + pairBytes(key, value) + sumBytes <= s.chunkBytes
+//
+// Afterwards s.family and s.next say where the next chunk begins:
+//   - If a pair did not fit, s.next is the key of that pair.
+//   - If all pairs fitted, s.family is the next column family, and s.next is the start of the
+//     range.
+//
+// When fillChunk returns, no iterator is open, and s.next shares no memory with an iterator.
+//
+// fillChunk returns the errors of the engine, including Iterator.Err. An iterator that has failed
+// looks like an iterator that has reached its end.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})

@@ -41,11 +41,18 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply adds an Apply of applying.job to the effects of a turn, unless a job is running or there is nothing to do. The job has
-// a task (Replica.StartApply) of each waiting peer (takeWaiting) that still has one, and these peers are applying.running.
+// startApply adds an Apply effect for s.applying.job to list, the effects of a turn, and returns
+// the new list.
 //
-// The driver carries out effects in order. The job must follow the list's WriteData, which has earlier entries of the same regions.
-// If there is none, the job must not wait for the sync of the log.
+// The job gets one task (Replica.StartApply) from each waiting peer (takeWaiting) that still has a
+// task to give. These peers become s.applying.running. If no peer has a task, list stays unchanged.
+// If a job is already running, list stays unchanged and the peers keep waiting.
+//
+// The driver carries out the effects in their order, so the place of Apply in list matters:
+//   - If list has a WriteData, Apply comes after every WriteData. These writes have earlier entries
+//     of the same regions.
+//   - Otherwise Apply comes before the WriteLog, so that the job doesn't wait for the sync of the
+//     log.
 func (s *Store) startApply(list []Effect) []Effect {
 	q := &s.applying
 	if len(q.running) > 0 {
@@ -66,9 +73,12 @@ func (s *Store) startApply(list []Effect) []Effect {
 	return slices.Insert(list, 0, Effect(Apply{&q.job}))
 }
 
-// applied handles the end of the job, so that nothing waits for a tick: its tasks have ended (ApplyTask.End), their peers get a
-// turn (enqueue), and the delayed snapshots are received, once and in order (receiveSnapshot). Afterwards no job is running, and
-// applying.job has no tasks.
+// applied handles the end of the running job. No work may be left to wait for the next tick.
+// Afterwards:
+//   - Each task of the job has ended (ApplyTask.End), and its peer is queued for a turn (enqueue).
+//   - No job is running, and s.applying.job has no tasks.
+//   - The store has received each delayed snapshot of s.applying.snapshots exactly once, in their
+//     order (receiveSnapshot).
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {
@@ -93,8 +103,12 @@ func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	}
 }
 
-// delaySnapshot keeps a received snapshot in applying.snapshots if a job is running, and reports whether it did. It doesn't
-// matter which regions the job has: a snapshot also deletes the regions that were merged into the snapshot's region.
+// delaySnapshot reports whether the received snapshot e must wait. If a job is running, e is added
+// to s.applying.snapshots, and the result is true. Otherwise nothing changes, and the result is
+// false.
+//
+// It doesn't matter which regions the job has. A snapshot also deletes the regions that were merged
+// into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
 	q := &s.applying
 	if len(q.running) == 0 {

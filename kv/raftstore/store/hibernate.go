@@ -115,9 +115,15 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom handles a sign of life of another store, which ends its silence ([Store.remote]). A store with another incarnation than
-// the known one has restarted and lost its leaders. So the peers that hibernate with that leaderStore must wake up ([Store.wake]),
-// and no others. The known incarnation is the one of the last append, and needn't change here.
+// heardFrom handles msg as a sign of life of the store msg.From.StoreID. That store's count of
+// silent ticks becomes 0 ([Store.remote]).
+//
+// If msg.Incarnation differs from the known incarnation of that store, the store has restarted and
+// has lost its leaders. Then the peers that hibernate with that store as their leaderStore wake up
+// ([Store.wake]). No other peer wakes up.
+//
+// The known incarnation comes from the last append. heardFrom need not change the known
+// incarnation.
 func (s *Store) heardFrom(msg *replica.Message) {
 	n := s.remote(msg.From.StoreID)
 	if n.leaders > 0 && n.incarnation != msg.Incarnation {
@@ -126,13 +132,19 @@ func (s *Store) heardFrom(msg *replica.Message) {
 	n.silent = 0
 }
 
-// tickRemotes replaces the heartbeats and election timeouts of the regions that hibernate. It runs in every turn, but acts once for
-// each value of nextTick (remotesAt). Several late ticks count as one, because this store was paused, and heartbeats may be waiting
-// in its queue.
+// tickRemotes replaces the heartbeats and the election timeouts of the regions that hibernate.
 //
-// Every StoreHeartbeatTicks (heartbeatElapsed, which always counts), each remote store with followers gets one message in
-// w.Immediate: a raft.MsgHeartbeat with this store's incarnation and without a region, whose From and To have only a StoreID. A
-// remote store with leaders may be dead once it has been silent for ElectionTicks, so their followers wake up.
+// tickRemotes runs in every turn, but counts only one tick for each value of s.nextTick.
+// s.remotesAt has the value that was counted last. So several late ticks count as one: this store
+// was paused, and heartbeats may be waiting in its queue.
+//
+// Each counted tick does two things:
+//   - s.heartbeatElapsed grows, even if no region hibernates. Once in StoreHeartbeatTicks ticks,
+//     each remote store with followers > 0 gets one message in w.Immediate. The message is a
+//     raft.MsgHeartbeat with this store's incarnation and without a region. Its From and To have
+//     only a StoreID.
+//   - For each remote store with leaders > 0, silent grows by one. If silent >= ElectionTicks, that
+//     store may be dead, and the peers that follow its leaders wake up.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

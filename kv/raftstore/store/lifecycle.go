@@ -16,18 +16,29 @@ import (
 	"tinykv/raft"
 )
 
-// targetPeer returns the peer that handles a message, and creates it if necessary (replica.New, [Store.add]). It never brings back
-// a peer that was removed, which would vote a second time. An error is a [refusal], or comes from checkAddress, checkRoom or the log.
-// The sender repeats a refused message.
+// targetPeer returns the peer that handles msg, and creates the peer if necessary (replica.New,
+// [Store.add]). targetPeer never brings back a removed peer, because that peer could vote a second
+// time in a term.
 //
-// If the region has a peer here, that peer gets the message and checks the receiver's id itself, unless the message proves that the
-// peer was replaced: it can create a peer (isInitialMessage), it is for a higher id, and the old peer knows of its removal or has
-// an older ConfVer. Then the old peer must go (removeStale), and the message is refused as StalePeer.
+// msg must pass checkAddress first.
 //
-// Otherwise a peer is created if there is room (checkRoom), except in two cases:
+// If the region has a peer on this store, targetPeer returns that peer, which checks the receiver's
+// id by itself. The exception is a message that proves that the peer was replaced. All these
+// conditions hold for such a message:
+//   - msg can create a peer (isInitialMessage).
+//   - The id of msg's receiver is higher than the id of the old peer.
+//   - The old peer knows of its removal, or has a lower ConfVer than msg.
 //
-//   - StalePeer: the store still has the log of a destroyed peer (slot.occupied), or the receiver was removed (slot.removed).
-//   - UnknownRegion: the message can't create a peer.
+// Then the old peer must go (removeStale), and msg is refused as StalePeer.
+//
+// If the region has no peer on this store, the first case that fits applies:
+//  1. The store still has the log of a destroyed peer (slot.occupied), or the receiver was removed
+//     (slot.removed). msg is refused as StalePeer.
+//  2. msg can't create a peer. msg is refused as UnknownRegion.
+//  3. Otherwise targetPeer creates the peer, if the store has room (checkRoom).
+//
+// An error is a [refusal], or comes from checkAddress, from checkRoom or from the log. The sender
+// will repeat a refused message.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err
@@ -147,8 +158,11 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs adds to w.Log the removal of the logs of destroyed peers whose tombstones are durable: no restart needs these logs again.
-// Every turn calls it. A slot whose log it removes is in the state logRemoved afterwards (state.go).
+// gcLogs removes the logs of the destroyed peers whose tombstones are durable, because no restart
+// needs these logs again. Every turn calls gcLogs.
+//
+// The removal of each such log is added to w.Log, and the peer's slot is in the state logRemoved
+// afterwards. state.go describes the states of a slot.
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)

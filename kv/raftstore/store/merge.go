@@ -60,17 +60,27 @@ func (s *Store) advanceMerges() {
 	}
 }
 
-// advanceMerge drives the merge for which p, the source, is frozen (Merging) to its end. Every store calls it after each turn of p,
-// and decides from what it knows of the target ([Store.peer], lastRegion). Errors come from lastRegion.
+// advanceMerge takes the next step of the merge whose source is p. Every store calls advanceMerge
+// after each turn of p, and decides from what the store knows of the target ([Store.peer],
+// lastRegion).
 //
-// A merge is committed as soon as the target's peer here has the epoch for which it was prepared (Replica.CommitMerge). That peer
-// may hibernate ([Store.wake]), and needs a turn for its proposal (enqueueReady).
+// You may assume that p is frozen. Below, m is p.Merging().
 //
-// A merge is rolled back (Replica.RollbackMerge) only if it can never be committed: the target is past that epoch, and doesn't have
-// the source among its Merged. If the target has no peer here and is not known to be past that epoch, only another store can
-// decide, so the source's leader must move (Replica.PassLeadership).
+// The first case that fits applies:
+//  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. The target
+//     commits the merge (Replica.CommitMerge). The target's peer may hibernate ([Store.wake]), and
+//     needs a turn for its proposal (enqueueReady).
+//  2. The target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain the
+//     source. The merge can never be committed, so p rolls the merge back (Replica.RollbackMerge).
+//  3. The target has no peer on this store, and is not known to have a newer epoch than
+//     m.TargetEpoch. Only another store can decide, so the source's leader must move
+//     (Replica.PassLeadership).
+//  4. Otherwise nothing happens.
 //
-// The three methods do nothing on a follower, and may be called again.
+// You may assume that CommitMerge, RollbackMerge and PassLeadership do nothing on a follower, and
+// that a repeated call does no harm.
+//
+// advanceMerge returns the errors of lastRegion.
 func (s *Store) advanceMerge(p *peer) error {
 	m := p.Merging()
 	target := s.peer(m.Target)

@@ -75,20 +75,27 @@ func (s *Store) addCreated(w *replica.Work) error {
 	return nil
 }
 
-// createLog makes sure that a region which this turn's splits create has a log once the turn's write (Work.Log) is done, and that
-// the region's peer keeps every promise that it has made on this store. It returns the peer's term, which is 0 if it has none.
-// Errors come from the log (Config.Log).
+// createLog makes sure that the region regionID has a log once w.Log is written. A split of this
+// turn has created the region. The region's peer must keep every promise that it has made on this
+// store.
 //
-// A new log starts at replica.InitialPosition, which is committed. It must be synced (Work.Durability), or a crash could leave the
-// region's record without it. The split itself gives the peer no term: with a term it might have promised a lease, and couldn't
-// campaign at once.
+// createLog returns the peer's term, or 0 if the peer has no term. Errors come from the log
+// (Config.Log).
 //
-// The region may be here already, in two ways:
+// There are three cases:
+//  1. The store doesn't know the region. The region gets a new log.
+//  2. A message has created a peer without data, so the region's log has a zero Last. The region
+//     gets a new log, which keeps the term and the vote of that peer. If the peer is running
+//     ([Store.peer]), its term and vote may not be on disk yet (Replica.HardState).
+//  3. The region's log has a Last that is not zero. A crash has lost the region's record, and the
+//     split is applied again. Other peers rely on the whole log, so the log stays as it is.
 //
-//   - A crash has lost its record, and the split is applied again. Then its log has a Last that is not zero, and other peers rely
-//     on all of it.
-//   - A message has created a peer without data, whose log has a zero Last. That peer may have voted. If it runs ([Store.peer]),
-//     the vote may not be on disk yet (Replica.HardState).
+// A new log starts at replica.InitialPosition, and that position is committed. The write of a new
+// log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a
+// log.
+//
+// The split itself gives the peer no term. A peer with a term might have promised a lease, and so
+// could not campaign at once.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -121,11 +128,18 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts the peer of a region that the last turn has created. Its record and its log are written, so it starts as after a
-// restart (replica.Open with s.shared, [Store.add]). Errors come from replica.Open.
+// runPeer starts the peer of c, a region that the last turn has created. The peer starts as after a
+// restart (replica.Open with s.shared, [Store.add]), at replica.InitialPosition.
 //
-// Clients wait for the region, so it must get a leader without an election timeout: the peer campaigns if c.Campaign is set, and
-// handles the requests that were kept for it (keepEarlyVote; Replica.Step, with countRefusal for its error).
+// You may assume that the region's record and log are written.
+//
+// Clients wait for the region, so the region must get a leader before an election timeout has
+// passed:
+//   - The peer campaigns if c.Campaign is set.
+//   - The peer handles the requests that keepEarlyVote has kept for its region (Replica.Step).
+//     These requests leave s.earlyVotes. An error of Step goes to countRefusal.
+//
+// runPeer returns the errors of replica.Open.
 func (s *Store) runPeer(c *replica.NewRegion) error {
 	r, err := replica.Open(&s.shared, c.Record, replica.InitialPosition)
 	if err != nil {
@@ -151,9 +165,14 @@ func (s *Store) checkWaiting() error {
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote gets each message that is refused because a split is pending. A leader repeats its messages soon, but a candidate
-// only after an election timeout. So requests for votes and pre-votes, and no other messages, are kept in s.earlyVotes until their
-// peer runs. Of all regions together, the newest maxEarlyVotes stay.
+// keepEarlyVote keeps msg in s.earlyVotes if msg is a MsgVote or a MsgPreVote. The request waits
+// there until its peer runs. Other messages are not kept: a leader repeats its messages soon, but a
+// candidate repeats a request only after an election timeout.
+//
+// You may assume that the store has refused msg because a split is pending.
+//
+// s.earlyVotes has at most maxEarlyVotes requests, for all regions together. If the list is full,
+// the oldest request is dropped.
 func (s *Store) keepEarlyVote(msg *replica.Message) {
 	if msg.Raft.Type != raft.MsgVote && msg.Raft.Type != raft.MsgPreVote {
 		return

@@ -30,11 +30,18 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync appends a SyncData effect with the next token to list, if peers are waiting or the store itself needs a sync
-// (changesNeedSync), and none is running. It counts it in stats.DataSyncs.
+// startDataSync begins a sync of the data store if both conditions hold:
+//   - No sync is running.
+//   - Peers wait in s.syncing.waiting, or the store itself needs a sync (changesNeedSync).
 //
-// The one sync serves all waiting peers. It follows the data writes of this turn, so it covers what each has applied now
-// (NeedsDataSync), and nothing that is applied while it runs.
+// Otherwise startDataSync returns list unchanged.
+//
+// To begin a sync means to append a SyncData effect with the next token to list, and to count the
+// sync in stats.DataSyncs. The sync is running from then on.
+//
+// One sync serves all waiting peers, which move to s.syncing.covered. You may assume that the sync
+// follows the data writes of this turn. So the sync covers what each peer has applied now
+// (NeedsDataSync). The sync doesn't cover what a peer applies while the sync runs.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {
@@ -57,9 +64,13 @@ func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.w
 // changesNeedSync reports whether a sync must start for a destroyed peer, or for a change of a range that delays a snapshot.
 func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
-// dataSynced ends the running sync; another token is ignored. Each covered peer learns what has become durable
-// (Replica.DataSynced), and gets a turn in which to truncate its log ([Store.enqueue]). From then on it may wait for another
-// sync (syncWanted).
+// dataSynced handles the end of the sync with this token. If token is not the token of the running
+// sync, nothing changes.
+//
+// Afterwards no sync is running, and s.syncing.covered is empty. Each peer that was covered:
+//   - has learned the applied index that the sync covered (Replica.DataSynced);
+//   - is queued for a turn, in which it can truncate its log ([Store.enqueue]);
+//   - may wait for another sync: its syncWanted is false.
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
 	if token != q.token {

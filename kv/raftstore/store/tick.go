@@ -11,11 +11,18 @@ import (
 // NextTick returns the time, on the clock of Handle and Turn, by which the driver must call Handle or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives every awake peer the ticks that are due at now: one at nextTick, and one after each TickInterval since then, each with the
-// time at which it was due. Afterwards nextTick is the next due time, and these peers are queued. Before nextTick, and once the
-// store has ended, nothing happens.
+// tick gives every awake peer the ticks that are due at the time now. Ticks are due at s.nextTick,
+// s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on. A peer gets each tick with the
+// time at which the tick was due, oldest first. Afterwards s.nextTick is the first due time after
+// now, and the awake peers are queued.
 //
-// After a long pause, all but the last maxTicks are skipped: every lease and timeout ends within maxTicks ticks.
+// After a long pause the peers get only the last maxTicks ticks. Every lease and every timeout ends
+// within maxTicks ticks.
+//
+// If now < s.nextTick, or if the store has ended, nothing happens.
+//
+// Example: nextTick is 100, TickInterval is 10, and now is 125. Each awake peer gets ticks with the
+// times 100, 110 and 120, and nextTick becomes 130.
 func (s *Store) tick(now time.Duration) {
 	if now < s.nextTick || s.ended() {
 		return

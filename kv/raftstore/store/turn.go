@@ -62,9 +62,15 @@ func (s *Store) Done(now time.Duration) {
 	s.tick(now)
 }
 
-// finishTurn ends the current turn. Every processed peer knows that its work is done (Replica.Done), and is queued again if it
-// has more (HasReady). The next turn starts with empty work and no processed peers. Destroyed peers whose logs are removed are
-// forgotten (forgetDestroyed).
+// finishTurn ends the current turn.
+//
+// You may assume that the driver has carried out all effects of the turn.
+//
+// Afterwards:
+//   - Every peer in s.turn.processed knows that its work is done (Replica.Done). A peer that then
+//     has more work (HasReady) is queued again.
+//   - s.turn.processed and s.turn.work are empty for the next turn.
+//   - The store has forgotten the destroyed peers whose logs are removed (forgetDestroyed).
 func (s *Store) finishTurn() {
 	for _, p := range s.turn.processed {
 		p.Done()
@@ -202,13 +208,21 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	return list
 }
 
-// effects turns the work of all regions into the effects that the driver carries out, one after the other. The store may crash
-// between any two, so the order matters: it follows the fields of replica.Work, whose comments say why. Views
-// become Publish, messages Send ([Store.send]), the log one WriteLog, each batch of data a WriteData, and answers an Answer.
+// effects turns w, the work of all regions, into a list of effects. The driver carries out one
+// effect after the other, and the store may crash between any two. So the order matters. The
+// effects have the order of the fields of replica.Work, whose comments give the reasons.
+//
+// Each kind of work has its effect:
+//   - A list of views becomes one Publish.
+//   - A list of messages becomes what [Store.send] makes of the list.
+//   - w.Log becomes one WriteLog with w.Durability. countLogWrite counts the write.
+//   - Each batch of w.Data becomes one WriteData. stats.DataWrites counts each write.
+//   - The answers become one Answer.
+//
 // The effects of [Store.background] come last.
 //
-// An effect without content is left out; an empty log isn't written even if the work asks for a sync. Writes are counted
-// (countLogWrite, stats.DataWrites).
+// An effect without content is left out. An empty w.Log is not written, even if w.Durability asks
+// for a sync.
 func (s *Store) effects(w *replica.Work) []Effect {
 	var list []Effect
 	if len(w.Revoked) > 0 {
