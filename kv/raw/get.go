@@ -22,9 +22,16 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 	return value, found, err
 }
 
-// BatchGet returns the pairs of those keys that have one, in the order of keys. A key that is listed twice is returned twice.
-// The sum of their sizes is limited (result.add).
-// Errors, which leave no result: ErrEmptyKey, ErrKeyTooLarge for any of the keys; ErrResultTooLarge; those of the snapshot.
+// BatchGet returns the pair of each key in keys that has a live pair, in the order of keys. A key
+// that is listed twice is returned twice. The total size of the result is limited (result.add).
+//
+// Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
+// c, a and c.
+//
+// After an error there is no result. The errors are:
+//   - ErrEmptyKey or ErrKeyTooLarge if any key is invalid.
+//   - ErrResultTooLarge.
+//   - Any error of the snapshot.
 func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]Pair, error) {
 	var found result
 	for _, key := range keys {
@@ -52,10 +59,16 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup returns the value of key and the second at which the pair expires, or noExpiry. found is false, without an error, if
-// the key has no pair or if the pair has expired by now. An invalid key (checkKey) is an error before anything is read. The
-// stored form is that of decodeValue. The value belongs to the caller.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; those of the snapshot except engine.ErrNotFound; engine.ErrCorrupt.
+// lookup reads the pair of key in the column family cf. It returns the value, and the second at
+// which the pair expires, or noExpiry. decodeValue gets both from the stored bytes. The value
+// belongs to the caller.
+//
+// If key has no pair, or if the pair has expired at the second now, found is false and err is nil.
+//
+// The errors are:
+//   - ErrEmptyKey or ErrKeyTooLarge if key is invalid (checkKey). Then lookup reads nothing.
+//   - engine.ErrCorrupt if the stored bytes don't decode.
+//   - Any error of the snapshot except engine.ErrNotFound.
 func lookup(snap engine.Snapshot, cf engine.CF, key []byte, now uint64,
 ) (value []byte, expiresAt uint64, found bool, err error) {
 	if err := checkKey(key); err != nil {

@@ -19,9 +19,17 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that sets all pairs. Of two pairs with the same key the later one counts. ttls is empty, or has
-// one time to live for all pairs, or one for each (ttlOf). Any other number of them is ErrBadTTL.
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTTL for any of the pairs.
+// BatchPut returns one batch that sets all pairs. If two pairs have the same key, the later pair
+// counts.
+//
+// ttls has the times to live (ttlOf), and must have one of three lengths:
+//   - 0: no pair expires.
+//   - 1: ttls[0] is for all pairs.
+//   - len(pairs): ttls[i] is for pairs[i].
+//
+// After an error there is no batch. The errors are:
+//   - ErrBadTTL if ttls has another length.
+//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if any pair is invalid.
 func BatchPut(cf engine.CF, pairs []Pair, ttls []uint64, now uint64) (*engine.Batch, error) {
 	if len(ttls) > 1 && len(ttls) != len(pairs) {
 		return nil, fmt.Errorf("%w: %d of them for %d pairs, give none, one, or one for each",
@@ -48,9 +56,12 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut checks a pair (checkPair) and adds it to the batch in its stored form (encodeValue), with the second at which it
-// expires ([expiry]). After an error the batch is unchanged.
-// Errors: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTTL.
+// addPut checks key and value (checkPair), and adds a put of the pair to batch. The batch gets the
+// stored form of the value (encodeValue). The stored form includes the second at which the pair
+// expires, which follows from ttl and now ([expiry]).
+//
+// After an error batch is unchanged. The errors are ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
+// and ErrBadTTL.
 func addPut(batch *engine.Batch, cf engine.CF, key, value []byte, ttl, now uint64) error {
 	if err := checkPair(key, value); err != nil {
 		return err

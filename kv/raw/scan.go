@@ -22,7 +22,11 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// bounds returns the range of the scan, whatever its direction: lower is inclusive, upper is exclusive.
+// bounds returns the range of the scan as lower <= key < upper, for both directions. An empty bound
+// stays empty, and means no limit.
+//
+// Example: a forward scan with Start "a" and End "m", and a reverse scan with Start "m" and End
+// "a", both have lower "a" and upper "m".
 func (o ScanOptions) bounds() (lower, upper []byte) {
 	if o.Reverse {
 		return o.End, o.Start
@@ -30,10 +34,18 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the live pairs of a range in the direction of the scan, at most Limit of them. With KeyOnly every value is nil.
-// Keys and values are copies, and the sum of their sizes is limited (result.add). It moves the iterator no further than it
-// must.
-// Errors, which leave no result: ErrInvertedRange, ErrKeyTooLarge, ErrBadLimit; ErrResultTooLarge; those of the snapshot.
+// Scan returns the first options.Limit live pairs of the range, in the direction of the scan. A
+// pair is live if it has not expired at the second now.
+//   - Keys and values are copies. With KeyOnly every value is nil.
+//   - The total size of the result is limited (result.add).
+//   - Scan moves the iterator no further than necessary: not beyond the pair that reaches the
+//     limit.
+//
+// After an error there is no result. The errors are:
+//   - ErrInvertedRange or ErrKeyTooLarge if the range is invalid.
+//   - ErrBadLimit if options.Limit > MaxScanLimit.
+//   - ErrResultTooLarge.
+//   - Any error of the snapshot.
 func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) ([]Pair, error) {
 	lower, upper := options.bounds()
 	if err := checkRange(lower, upper); err != nil {
@@ -62,11 +74,18 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls visit for each live pair in [lower, upper), upwards or downwards, until the range ends or visit returns false or
-// an error. The key, and the value without its expiry (decodeValue), are valid only during the call. The iterator is closed on
-// every path.
-// Errors: that of visit; those of the snapshot; that of the iterator, which would otherwise look like the end of the range;
-// engine.ErrCorrupt.
+// walk calls visit for each live pair with lower <= key < upper. A pair is live if it has not
+// expired at the second now. The keys ascend, or descend if reverse is true. The walk ends at the
+// end of the range, or when visit returns false or an error.
+//
+// visit gets the key, and the value without its expiry (decodeValue). You may assume that visit
+// doesn't keep the two slices after the call.
+//
+// walk closes its iterator on every path. The errors are:
+//   - Any error of visit or of the snapshot.
+//   - The error of the iterator. An iterator that has failed looks like an iterator at the end of
+//     the range.
+//   - engine.ErrCorrupt if a stored value doesn't decode.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: lower, Upper: upper})

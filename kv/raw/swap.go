@@ -30,11 +30,17 @@ type Swapped struct {
 	Previous []byte // its value
 }
 
-// CompareAndSwap reads the key of swap and returns the batch that writes its value, or nil if the condition is false.
+// CompareAndSwap reads swap.Key and tests the condition of swap. If the condition is true, the
+// returned batch writes swap.Value with swap.TTL. If the condition is false, the batch is nil. In
+// both cases Swapped says what the key had before.
 //
-// The caller must keep other writers away from the key from before it takes the snapshot until it has written the batch.
-// Errors: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTTL, whether or not the condition is true; those of the
-// snapshot.
+// The caller must keep other writers away from the key, from before the snapshot is taken until the
+// batch is written. CompareAndSwap may assume so.
+//
+// The errors are:
+//   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the new pair is invalid, even
+//     if the condition is false.
+//   - Any error of the snapshot.
 func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (Swapped, *engine.Batch, error) {
 	batch, err := Put(cf, swap.Key, swap.Value, swap.TTL, now)
 	if err != nil {
@@ -51,8 +57,11 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	return swapped, batch, nil
 }
 
-// matches reports whether the condition is true. existed says whether the key has a pair, and previous is the value of that
-// pair. A missing pair is not an empty value.
+// matches reports whether the condition of s is true. existed says whether the key has a pair, and
+// previous is the value of that pair.
+//
+// With s.ExpectAbsent, the key must have no pair. Otherwise the key must have a pair with the value
+// s.Expected. A missing pair is not the same as a pair with an empty value.
 func (s Swap) matches(previous []byte, existed bool) bool {
 	if s.ExpectAbsent {
 		return !existed

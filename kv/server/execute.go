@@ -20,9 +20,13 @@ type writer func(cf engine.CF) (*engine.Batch, error)
 // An evaluator reads from a snapshot and returns the batch to write. A nil or empty batch writes nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read runs f on one snapshot of the storage and closes the snapshot on every path; the error of Close is ignored. cfName is the
-// name in the request (engine.ParseCF). f gets the snapshot through [limited], so that a long scan ends with its request.
-// Errors: engine.ErrUnknownCF, those of the storage, those of f.
+// read runs f on one snapshot of s.storage. f also gets the column family that cfName names
+// (engine.ParseCF).
+//
+// f gets the snapshot through [limited], so that a long scan ends when its request ends. read
+// closes the snapshot on every path, and ignores the error of Close.
+//
+// read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
@@ -36,9 +40,14 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write writes the batch of f in one Write of the storage. It holds shared latches on the batch's keys (latchShared) until the
-// Write has returned, and releases them on every path.
-// Errors: engine.ErrUnknownCF, those of f, that of ctx, those of the storage.
+// write calls f with the column family that cfName names, and writes the batch that f returns in
+// one Write of s.storage.
+//
+// write holds shared latches on the batch's keys (latchShared) from before the Write until the
+// Write has returned. write releases the latches on every path.
+//
+// write returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or of the
+// storage.
 func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, f writer) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
@@ -56,11 +65,18 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// readModifyWrite runs f on a snapshot (evaluate) and writes the batch that it returns, as one step: no other request writes the
-// keys between the snapshot and the end of the Write. So it holds exclusive latches on the keys (latches.Exclusive) from before
-// the snapshot until the Write has returned, and releases them on every path. A nil or empty batch is not written. The Write gets
-// the context that evaluate returns, and so fails if another peer has led the region since the snapshot.
-// Errors: engine.ErrUnknownCF, those of f, that of ctx, those of the storage.
+// readModifyWrite runs f on a snapshot (evaluate), and writes the batch that f returns. A nil or
+// empty batch is not written.
+//
+// The read and the write are one step: no other request may write keys between the snapshot and the
+// end of the Write. So:
+//   - readModifyWrite holds exclusive latches on keys (latches.Exclusive) from before the snapshot
+//     until the Write has returned. It releases the latches on every path.
+//   - The Write gets the kvrpcpb.Context that evaluate returns, instead of rc. With that context
+//     the Write fails if another peer has led the region since the snapshot.
+//
+// readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
+// of the storage.
 func (s *Server) readModifyWrite(ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {

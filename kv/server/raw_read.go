@@ -11,8 +11,13 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// RawGet returns the value of a key, or not_found. An empty value is a value. It reads with raw.Get on the snapshot of s.read, at
-// the time s.now. It returns errors as they are. After an error the caller discards the response and builds its own.
+// RawGet returns the value of the request's key. If the key has no value, the response has NotFound
+// set. An empty value is a value, so NotFound is false then.
+//
+// RawGet reads with raw.Get, on the snapshot that s.read provides, at the time s.now().
+//
+// RawGet returns every error unchanged. You may assume that the caller discards the response after
+// an error, and builds its own.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {

@@ -35,12 +35,20 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 	return batch, nil
 }
 
-// commitKey adds the commit of one key to the batch: the transaction's lock becomes a write record at commitTS ([committed],
-// completed by extendCommit), and is gone.
+// commitKey adds the commit of userKey to batch, for the transaction that began at startTS.
 //
-// A commit below the lock's MinCommitTS would change what a reader has seen: CommitTSExpiredError. Without the transaction's lock,
-// nothing can be committed. That is fine if the transaction is committed on the key, because this client or another one was here
-// before; otherwise the error is TxnLockNotFoundError. Other errors come from the reader.
+// If the key has a lock of this transaction:
+//   - If commitTS < lock.MinCommitTS, the error is CommitTSExpiredError. Such a commit would change
+//     what a reader has seen.
+//   - Otherwise the lock is deleted, and the key gets a write record at commitTS. [committed] makes
+//     the record, and extendCommit completes the record.
+//
+// If the key has no lock of this transaction, batch stays unchanged:
+//   - If the transaction is already committed on the key, the result is nil. This client or another
+//     client has sent the commit before.
+//   - Otherwise the error is TxnLockNotFoundError.
+//
+// commitKey also returns the errors of reader.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)
@@ -66,8 +74,9 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 	return nil
 }
 
-// committed returns the write record that a lock becomes. The lock is deleted, so the record has all that readers need of it: what the
-// transaction does to the key, its start, the short value, and LastChange.
+// committed returns the write record that replaces lock at the commit. The commit deletes the lock.
+// So the record must have all that readers need from the lock: the kind of the change, the start
+// timestamp, the short value, and LastChange.
 func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }

@@ -40,8 +40,16 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 	return get(reader, key, read)
 }
 
-// get is Get with a reader that several reads share. An invalid key gets the error of checkKey. If the key's lock blocks the read,
-// the versions can't tell the value: only valueOfLock can.
+// get returns the value of userKey that read sees. It does the work of Get, with a reader that
+// several reads share.
+//
+// The first case that fits applies:
+//  1. userKey is invalid. get returns the error of checkKey.
+//  2. The key has a lock that blocks the read. The committed versions can't tell the value, so get
+//     returns what valueOfLock returns.
+//  3. Otherwise get returns the key's value at read.TS.
+//
+// get returns the errors of reader.
 func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bool, err error) {
 	if err := checkKey(userKey); err != nil {
 		return nil, false, err
@@ -57,9 +65,17 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether the lock on key blocks the read, because its commit could change the result. A read passes a lock that
-// changes no value (KindLock), and one whose transaction can't commit at or below read.TS: its StartTS or its MinCommitTS is above
-// that, or it is in read.Resolved. It also passes the locks that [Read.exempts] names.
+// blockedBy reports whether lock, the lock on key, blocks the read. A lock blocks a read if the
+// commit of the lock could change the result.
+//
+// A lock doesn't block the read in each of these cases:
+//   - lock.Kind is KindLock, so the commit changes no value.
+//   - lock.StartTS or lock.MinCommitTS is above read.TS. The transaction can't commit at or
+//     below read.TS.
+//   - lock.StartTS is in read.Resolved, which says the same about the transaction.
+//   - [Read.exempts] reports true for the lock.
+//
+// Every other lock blocks the read.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {
 	switch {
 	case lock.Kind == mvcc.KindLock,

@@ -83,17 +83,28 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey adds the pessimistic lock of one key to the batch, and returns what the transaction sees of the key at req.ForUpdateTS:
-// Found, and Value if req.ReturnValues is set. The lock has the request's Primary, StartTS, ForUpdateTS, TTL and MinCommitTS.
-// It returns the errors below, and any error from the reader.
+// lockKey adds the pessimistic lock of userKey to batch. The lock has Primary, StartTS,
+// ForUpdateTS, TTL and MinCommitTS from req. The result is what the transaction sees of the key at
+// req.ForUpdateTS: Found, and also Value if req.ReturnValues is set.
 //
-// The lock of another transaction is a KeyIsLockedError. A prewritten lock of this one has a value that must not be lost:
-// ErrBadMutation. Its own pessimistic lock stays as it is, unless the request has a greater ForUpdateTS. Then it is renewed, but
-// its TTL and MinCommitTS don't fall, because other requests may have raised them.
+// If the key has a lock:
+//   - The lock belongs to another transaction. The error is KeyIsLockedError.
+//   - This transaction has prewritten the key, and the value in the lock must not be lost. The
+//     error is ErrBadMutation.
+//   - The lock is this transaction's pessimistic lock, with ForUpdateTS >= req.ForUpdateTS. The
+//     lock stays as it is, and lockKey succeeds.
+//   - The lock is this transaction's pessimistic lock, with a lower ForUpdateTS. The new lock
+//     replaces the old lock. TTL and MinCommitTS are each the maximum of the old and the new value,
+//     because other requests may have raised them.
 //
-// A key without a lock may be locked only if the transaction sees all that has happened to it, and has not ended there. So a
-// transaction that was rolled back on the key gets PessimisticLockRolledBackError. One that is committed there gets
-// [LockRequest.conflict], and so does one that finds a write record of any kind above ForUpdateTS.
+// If the key has no lock, the transaction must not have ended on the key, and must see all that has
+// happened to the key. The first case that fits applies:
+//  1. The transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
+//  2. The transaction is committed on the key, or the key has a write record of any kind with
+//     CommitTS > req.ForUpdateTS. The error is [LockRequest.conflict].
+//  3. Otherwise the key gets the lock.
+//
+// lockKey also returns the errors of reader.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)
@@ -159,9 +170,16 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	return lock
 }
 
-// UnlockKeys returns the batch that releases the pessimistic locks that a transaction took on keys with a ForUpdateTS of at most
-// forUpdateTS. The transaction may go on and lock the keys again, so it leaves no record. The request may arrive late, so all other
-// locks stay. Errors come from checkKeys and the snapshot, and leave no batch.
+// UnlockKeys returns a batch that releases pessimistic locks on keys. A lock is deleted if all
+// these conditions hold:
+//   - The lock is pessimistic.
+//   - lock.StartTS == startTS.
+//   - lock.ForUpdateTS <= forUpdateTS.
+//
+// All other locks stay, because the request may arrive late. The batch writes no record, because
+// the transaction may go on and lock the keys again.
+//
+// After an error there is no batch. Errors come from checkKeys and from the snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err

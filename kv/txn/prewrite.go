@@ -86,28 +86,43 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 	return l.locks
 }
 
-// Prewrite locks the keys of all mutations together with their new values, or none of them (Percolator, figure 6). After it has
-// succeeded for all keys of the transaction, nothing but a rollback can prevent the commit. An error leaves no batch and no result.
-// It may come from [PrewriteRequest.check] or the snapshot.
+// Prewrite returns a batch that locks the keys of all mutations together with their new values, or
+// locks none of the keys (Percolator, figure 6). Once all keys of a transaction are prewritten,
+// only a rollback can prevent the commit.
 //
-// Each key gets a verdict. A key that the transaction has locked is fine, because the request may arrive twice. Any other key is
-// refused for the first of these reasons, since each asks something else of the client:
+// req must pass [PrewriteRequest.check]. Prewrite returns the error of that check, and any error of
+// the snapshot. After any error there is no batch and no result.
 //
-//   - The request is late, and the transaction has ended on the key: CommittedError, or WriteConflictError with SelfRolledBack and
-//     StartTS as both conflict timestamps.
-//   - Another transaction has locked the key, with a lock of any kind or age: KeyIsLockedError.
-//   - The key has a write record of any kind above StartTS, so an update could be lost: WriteConflictError with Optimistic, about
-//     the newest record.
-//   - The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
+// Each key gets a verdict, which is nil or an error. Each error asks for another reaction of the
+// client, so the first case that fits applies:
+//  1. The key has a lock of this transaction: nil. The request may arrive twice.
+//  2. The transaction is committed on the key: CommittedError. The request is late.
+//  3. The transaction is rolled back on the key: WriteConflictError with the reason SelfRolledBack.
+//     Both conflict timestamps are req.StartTS.
+//  4. Another transaction has locked the key, with a lock of any kind or age: KeyIsLockedError.
+//  5. The key has a write record of any kind with CommitTS > req.StartTS, so an update could be
+//     lost: WriteConflictError with the reason Optimistic. The error describes the newest record.
+//  6. The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
+//  7. Otherwise: nil.
 //
-// [PrewriteRequest.review] has the last word on each verdict, also on nil. A CommittedError of any key means that the whole request
-// has succeeded before ([PrewriteRequest.repeated]), even if a key that was only checked has a conflict by now. Otherwise the first
-// error other than KeyIsLockedError is the answer. Otherwise locked keys are listed in the result ([lockList.add]). In all
-// three cases nothing is written, and the batch may be nil.
+// Pass the verdict of each key to [PrewriteRequest.review], even if the verdict is nil, and use
+// what review returns.
 //
-// If all keys are fine, each gets a lock (target.lock, putLocks), except for OpCheckNotExists and target.existing. The lock has the
-// kind of its operation, and the request's Primary, StartTS, TTL, TxnSize and MinCommitTS. It holds the value of a put or an
-// insert, unless that is longer than mvcc.MaxShortValue (mvcc.PutValue).
+// The verdicts of all keys together decide the answer. Again the first case that fits applies:
+//  1. Some key has a CommittedError. The whole request has succeeded before, and the result is
+//     [PrewriteRequest.repeated]. This holds even if a key that was only checked has a conflict by
+//     now.
+//  2. Some key has an error other than KeyIsLockedError. Prewrite returns the first such error.
+//  3. Some keys have a KeyIsLockedError. The result lists these keys ([lockList.add]), and the
+//     error is nil.
+//  4. All verdicts are nil. Each key gets a lock (target.lock, putLocks), except a key with
+//     OpCheckNotExists or with target.existing.
+//
+// In the cases 1 to 3 nothing is written, and the batch may be nil.
+//
+// A new lock has the kind of its mutation, and has Primary, StartTS, TTL, TxnSize and MinCommitTS
+// from req. For a put or an insert the lock also holds the value. A value that is longer than
+// mvcc.MaxShortValue is stored outside the lock (mvcc.PutValue).
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err

@@ -71,11 +71,18 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns the batch that does to the locks on keys what their primaries have decided. ended maps the start timestamp of a
-// transaction to its commit timestamp (commitResolved), or to 0 if it was rolled back. Several clients may do this at once, so keys
-// without a lock of these transactions are skipped.
+// Resolve returns a batch that commits or rolls back the locks on keys, as their primaries have
+// decided. ended maps the start timestamp of a transaction to its commit timestamp, or to 0 if the
+// transaction was rolled back.
 //
-// Errors come from commitResolved, rollbackKey and the snapshot, and leave no batch.
+// For each key:
+//   - If the key has no lock, or if the lock's StartTS is not in ended, the key is skipped. Another
+//     client may have resolved the lock already.
+//   - If ended[lock.StartTS] is 0, the lock is rolled back (rollbackKey).
+//   - Otherwise the lock is committed at ended[lock.StartTS] (commitResolved).
+//
+// After an error there is no batch. Errors come from commitResolved, from rollbackKey and from the
+// snapshot.
 func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()

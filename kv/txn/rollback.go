@@ -49,11 +49,19 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 	return batch, nil
 }
 
-// rollbackKey adds the rollback of one key to the batch. Afterwards the key has neither a lock nor a long value of the transaction,
-// and never will: a record (recordRollback) stops a prewrite that is still on its way. The lock of another transaction stays.
+// rollbackKey adds the rollback of userKey to batch, for the transaction that began at startTS.
 //
-// A transaction ends only once. If it was rolled back on the key, nothing changes. If it is committed there, the error is
-// CommittedError. Other errors come from the reader.
+// A transaction ends only once:
+//   - If the transaction is committed on the key, the error is CommittedError.
+//   - If the transaction is already rolled back on the key, nothing changes, and the result is nil.
+//
+// Otherwise, once batch is written:
+//   - The key has no lock and no long value of this transaction. A lock of another transaction
+//     stays.
+//   - The key has a record of the rollback (recordRollback), even if the key had no lock. The
+//     record stops a prewrite that is still on its way.
+//
+// rollbackKey also returns the errors of reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

@@ -20,11 +20,18 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// Scan returns the pairs of a range that a read sees, in the direction of the scan, at most Limit of them. Each key is treated as
-// Get treats it (blockedBy, valueOfLock). But a locked key doesn't end the scan, so that the client learns of many locks at once:
-// it has a pair with a KeyIsLockedError, which counts towards Limit. With KeyOnly every value is nil.
+// Scan returns the first options.Limit pairs of the range that read sees, in the direction of the
+// scan. With KeyOnly every value is nil.
 //
-// Errors come from [result.add], the snapshot, or a stored key that does not decode. They leave no result.
+// Scan treats each key as Get does (blockedBy, valueOfLock), with one difference. Where Get would
+// return a KeyIsLockedError, the scan goes on, so that the client learns of many locks at once. The
+// locked key gets a pair with that error, and the pair counts towards Limit.
+//
+// Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
+// a with its value, and c with a KeyIsLockedError.
+//
+// After an error there is no result. Errors come from [result.add], from the snapshot, or from a
+// stored key that doesn't decode.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
 	if options.Reverse {

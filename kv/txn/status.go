@@ -75,18 +75,36 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus returns the status of a transaction from its primary, and adds to the batch what makes that answer final. lock is
-// the transaction's lock on req.Primary, or nil. The status has the lock if it stays. Errors come from the reader.
+// primaryStatus returns the status of the transaction req.StartTS, which its primary key decides.
+// batch gets the writes that make the answer final.
 //
-// The client of a lock that has [expired] at req.CurrentTS counts as dead, and the transaction is rolled back: TTLExpireRollback.
+// You may assume that lock is the transaction's own lock on req.Primary, or nil if there is no such
+// lock.
 //
-// A live transaction stays, and a reader shouldn't wait for it. So the lock's MinCommitTS rises above req.CallerStartTS, unless it
-// is there already, and the action is MinCommitTSPushed. The transaction must be able to get that timestamp soon, so it is at most
-// req.CurrentTS, or just above the caller's. A writer (CallerStartTS is 0) gains nothing by this, and a lock without a MinCommitTS
-// belongs to a client that can't handle it. Both get NoAction.
+// If lock has [expired] at req.CurrentTS, the transaction's client counts as dead. The transaction
+// is rolled back on the primary, and the action is TTLExpireRollback.
 //
-// Without a lock, the transaction may have ended on the key, and the status says how, with NoAction. Otherwise its prewrite may
-// still arrive. With RollbackIfNotExist that prewrite must fail: LockNotExistRollback. Without it, the error is TxnNotFoundError.
+// If lock has not expired, the transaction is alive. The lock stays, and the status has the lock. A
+// reader should not wait for the transaction, so:
+//   - If req.CallerStartTS is 0, the caller is a writer, and gains nothing from a later commit. The
+//     action is NoAction.
+//   - If lock.MinCommitTS is 0, the transaction's client can't handle a later commit. The action is
+//     NoAction.
+//   - Otherwise the action is MinCommitTSPushed, and the lock has MinCommitTS > req.CallerStartTS
+//     afterwards. A MinCommitTS that is high enough stays.
+//
+// The transaction must be able to get a raised MinCommitTS as a timestamp soon. So a raised value
+// is in this range:
+//
+//	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
+//
+// If lock is nil:
+//   - If the transaction has ended on the key, the status says how. The action is NoAction.
+//   - Otherwise its prewrite may still arrive. With req.RollbackIfNotExist that prewrite must fail,
+//     and the action is LockNotExistRollback. Without req.RollbackIfNotExist the error is
+//     TxnNotFoundError.
+//
+// primaryStatus also returns the errors of reader.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	switch {
 	case lock == nil:

@@ -13,24 +13,40 @@ import (
 // follow each small change of their sizes.
 const tolerance = 0.02
 
-// check returns the operator that a region needs most, or nil. Operators must not undo each other, so that a cluster that doesn't
-// change comes to rest. A region whose leader hasn't reported (Term is 0) or doesn't respond gets none, because no store could
-// execute it.
+// check returns the operator that the region r needs most, or nil. Operators must not undo each
+// other, so that a cluster without other changes comes to rest.
 //
-// A store is a better place for a replica than another if it is not lost; else if it shares less of its location with the other
-// replicas ([shared]); else if its load is lower. A replica can go only to a store in all.accepting that has none of the region and
-// is adding fewer than all.addLimit. Only the most urgent need counts, even if it can't be met now:
+// If r's leader has not reported (r.Term is 0), or if the leader's store doesn't respond, the
+// result is nil. No store could execute an operator.
 //
-//   - A learner that an earlier operator has left is promoted, or removed if its store is lost.
-//   - A region with more than all.replicas replicas loses the one in the worst place.
-//   - A missing replica (lacksReplica) is added in the best place.
-//   - A replica moves to a better place. Of all possible moves, it is the one that gains most. A move only for the load leaves a
-//     store that responds, because a silent one may come back, and that stays the fuller one (staysFuller).
-//   - The leadership moves, by a single step, to the store that [stores.operator] would choose, if the old store then still leads
-//     more than 1+tolerance times as many regions.
+// To compare two stores as places for a replica, use the first rule that tells the two apart:
+//  1. A store that is not lost is better than a lost store.
+//  2. The store that shares less of its location with the region's other replicas is better
+//     ([shared]).
+//  3. The store with the lower load is better.
 //
-// settled is false for a minute after a change by hand, which must not be undone. Then check only handles learners, adds missing
-// replicas, and moves replicas off lost stores.
+// A store can get a new replica only if the store is in all.accepting, has no replica of r, and is
+// adding fewer than all.addLimit replicas.
+//
+// These are the needs, the most urgent one first. Only the first need that r has counts. If that
+// need can't be met now, the result is nil.
+//  1. r has a learner that an earlier operator has left. The learner is promoted, or removed if its
+//     store is lost.
+//  2. r has more than all.replicas replicas. The replica in the worst place is removed.
+//  3. r lacks a replica (lacksReplica). A replica is added in the best place.
+//  4. A replica can move to a better place. Of all possible moves, check chooses the move that
+//     gains most by the three rules.
+//  5. The leadership can move, in a single step, to the follower that [stores.operator] would
+//     choose. After the move, the old store must still lead more than 1+tolerance times as many
+//     regions as the new store.
+//
+// A move that gains only by the load is possible only under two more conditions. The old store
+// responds, because a silent store may come back. And after the move the old store is still the
+// fuller one (staysFuller).
+//
+// settled is false for a minute after an administrator has changed r by hand. check must not undo
+// such a change. So if settled is false, check meets only the needs 1 and 3, and need 4 for a
+// replica on a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -84,13 +100,21 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < possible-1+possible%2
 }
 
-// operator returns an operator that gives the region a voter on to, and removes its replica on from. Either store may be nil. It
-// sets RegionID, Steps and Reason, which is free text for the log. After each step, a majority of the voters must have the data. So
-// a new replica begins as a learner; AddLearner adds nothing if to has one already.
+// operator returns an Operator that gives the region r a voter on the store to, and removes r's
+// replica on the store from. If to is nil, nothing is added. If from is nil, nothing is removed.
+// The Operator has RegionID, Steps and Reason set. reason is free text for the log.
 //
-// A leader can't remove itself. Its leadership first goes to the store with the fewest leaders among to and the followers that can
-// serve at once: their stores respond and aren't lost, and they are in neither r.Pending nor r.Down. If there is none, the result
-// is nil.
+// After each step, a majority of the voters must have the data. So a new replica begins as a
+// learner. AddLearner does no harm if to already has a learner.
+//
+// A leader can't remove itself. If from has the leader, the leadership must move before the
+// removal. The candidates are:
+//   - The store to, if to is not nil.
+//   - The store of each follower that can serve at once. The store responds and is not lost, and
+//     the follower is in neither r.Pending nor r.Down.
+//
+// The candidate with the fewest leaders gets the leadership. If there is no candidate, operator
+// returns nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {

@@ -21,19 +21,29 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies a heartbeat to the view, so that the order in which heartbeats arrive doesn't matter, and returns what has
-// changed. For a region that was not in the view, both the epoch and the leader count as new.
+// update applies the heartbeat info to the view, and returns what has changed. Heartbeats may
+// arrive in any order, and the view must never go back to an older state.
 //
-// The heartbeat replaces the region's record and all regions that it overlaps, in byID, ordered and loads. The result has the ids
-// of these other regions, in key order. Every peer counts for the load of its store, learners included. Most heartbeats don't
-// change a range, and should not move the elements of ordered.
+// Below, the record is what the view has under the id of info's region. An error leaves the view
+// unchanged.
 //
-// An error leaves the view unchanged:
+// The error is ErrStale in each of these cases:
+//   - The record has a higher Version or a higher ConfVer than info.
+//   - The record has the same epoch as info, and a higher Term.
+//   - Another region in the view overlaps info's range, and has the same or a higher Version.
 //
-//   - ErrStale: the view knows better. It has this region with an epoch that is greater in either number, or with the same epoch
-//     and a greater term; or another region with one of its keys has the same or a greater Version.
-//   - ErrInvalid: the heartbeat is not older than the region's record, but contradicts it. One Version has one range, and one
-//     ConfVer has one set of peers, in any order.
+// The error is ErrInvalid if info is not older than the record, but contradicts the record:
+//   - Both have the same Version, but different ranges.
+//   - Both have the same ConfVer, but different sets of peers. The order of the peers doesn't
+//     matter.
+//
+// Otherwise info replaces the record and all other regions that info overlaps, in byID, ordered and
+// loads. Every peer counts for the load of its store, also a learner. Most heartbeats don't change
+// a range, and such a heartbeat should not move the elements of ordered.
+//
+// In the result, Meta says that the epoch is new, and Leader says that the leader is new. Both are
+// true if the view had no record. Removed has the ids of the other regions that info has replaced,
+// in the order of their keys.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -158,8 +168,10 @@ func (rs *regions) coverAllKeys() bool {
 	return len(rs.ordered) > 0 && len(end) == 0
 }
 
-// byKey returns the region that contains key, or false if that region is unknown. Each lookup of a client comes here, so it takes a
-// binary search.
+// byKey returns the region that contains key, or false if the view has no such region.
+//
+// Each lookup of a client calls byKey. So byKey must use a binary search, and not visit every
+// region.
 func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	if i, ok := rs.position(key); ok {
 		return *rs.ordered[i], true
@@ -167,7 +179,12 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	return RegionInfo{}, false
 }
 
-// previous returns the region that ends where the region of key starts, or false if one of them is unknown or there is none.
+// previous returns the region just before the region that contains key: the End of the result is
+// the Start of key's region. previous returns false if the view has no region for key, or no region
+// that ends there.
+//
+// Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the keys
+// b, g and n, previous returns false.
 func (rs *regions) previous(key []byte) (RegionInfo, bool) {
 	i, ok := rs.position(key)
 	if !ok || i == 0 {
@@ -195,7 +212,9 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap keys, in the order of the keys, at most limit. Unknown regions leave gaps.
+// scan returns the regions that overlap the range keys, in the order of their keys. If there are
+// more than limit such regions, scan returns the first limit ones. The result has gaps where the
+// view knows no region.
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&

@@ -125,26 +125,44 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run locks all keys with their new values and commits the transaction. It claims no more than it knows. Afterwards outcome,
-// commitTS and rest say what Finish has to do:
+// run locks all keys with their new values, and commits the transaction. run never claims more than
+// it knows. Afterwards c.outcome, c.commitTS and c.rest tell Finish what to do. There are three
+// outcomes:
+//   - committed: the error is nil. c.rest has the keys that are still locked.
+//   - rolledBack: the transaction can never commit. c.rest has the keys that may be locked. If any
+//     prewrite was Unanswered, these are all keys.
+//   - unknown: a request that would commit the transaction may have arrived, or may still arrive.
+//     The error wraps ErrUndetermined and the cause.
 //
-//   - committed: the error is nil. rest has the keys that are still locked.
-//   - rolledBack: the transaction can never commit. rest has the keys that may be locked: all keys, if a prewrite is Unanswered.
-//   - unknown: a request that would commit the transaction may have arrived, or still may. The error wraps ErrUndetermined and its
-//     cause.
+// The first phase sends the prewrite that [commit.request] builds from c.minCommitTS, c.async and
+// c.onePhase. If some parts of the prewrite meet locks, only these parts are sent again. Before
+// each new attempt, checkWait must allow the wait, and [resolve] handles the locks. checkWait reads
+// c.unanswered, which says whether any prewrite so far was Unanswered.
 //
-// The first phase sends [commit.request], which reads minCommitTS, async and onePhase. Only the parts that meet locks are sent
-// again, after [resolve], and only if checkWait allows it; checkWait reads unanswered.
+// With c.async or c.onePhase, the prewrite itself may commit the transaction:
+//   - The commit must not land below a transaction that has already finished. So c.minCommitTS is a
+//     new timestamp before the first prewrite.
+//   - If a part has a OnePCCommitTS, the transaction is committed at that timestamp, and has no
+//     locks.
+//   - If a part succeeds without a MinCommitTS, c.async becomes false and stays false.
+//   - If c.async is still true when all parts have succeeded, the transaction is committed at the
+//     greatest MinCommitTS.
 //
-// With async or onePhase, the prewrite may be the commit. It must not land below a transaction that has finished, so minCommitTS is
-// a new timestamp from the start. The transaction is committed at a part's OnePCCommitTS, without locks; or at the greatest
-// MinCommitTS, if all parts have one. A part that succeeds without one ends async for good. If such a prewrite fails while a
-// request is unanswered, the outcome is unknown, unless the error is a refusal (isRefusal) or neither async nor onePhase is left.
+// If the prewrite fails, the outcome is unknown if all these conditions hold, and rolledBack
+// otherwise:
+//   - c.async or c.onePhase is still true.
+//   - Some prewrite was Unanswered, so a copy of the request may still commit the transaction.
+//   - The error is not a refusal (isRefusal).
 //
-// Otherwise the commit of the primary decides (Cluster.CommitPrimary, with [commit.keys]). Its timestamp must be above all reads
-// that have missed the locks, so it is allocated after the prewrite (commitTimestamp), and is at least every MinCommitTS that a
-// store has named. A CommitTSExpiredError names a higher one, and needs another attempt. The cluster repeats requests, so any other
-// error may follow a success: only TxnLockNotFoundError proves a rollback.
+// If the prewrite succeeds but doesn't commit the transaction, the second phase follows. The commit
+// of the primary decides (Cluster.CommitPrimary, with [commit.keys]):
+//   - The commit timestamp must be above all reads that have missed the locks. So run gets the
+//     timestamp after the prewrite (commitTimestamp). The timestamp is at least every MinCommitTS
+//     that a store has named.
+//   - A CommitTSExpiredError names a higher MinCommitTS. run tries again with a new timestamp.
+//   - A TxnLockNotFoundError proves that the transaction is rolled back.
+//   - After any other error of CommitPrimary the outcome is unknown. The cluster repeats requests,
+//     so an error may follow a success.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction

@@ -18,14 +18,23 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// resolve handles the locks that a request has met, so that the caller can send it again. For a write, read points to a zero
-// Read. Without locks it makes no call to the cluster. Otherwise it costs one timestamp in total, and one status check for each
-// group of byTransaction, in their order.
+// resolve handles locks, which a request has met, so that the caller can send the request again. If
+// the request is a write, read points to a zero Read.
 //
-// Transactions that are decided or have expired are ended on the locked keys. Those that will commit above read.TS
-// (MinCommitTSPushed) are added to read.Resolved. If any others remain, resolve then waits once, with Cluster.Wait.
+// If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets one timestamp in
+// total. It checks the status once for each group of byTransaction, in the order of the groups. For
+// the transaction of each group:
+//   - If the transaction is decided or has expired, resolve ends the transaction on the locked
+//     keys.
+//   - If the transaction will commit above read.TS (MinCommitTSPushed), resolve adds its start
+//     timestamp to read.Resolved.
+//   - Otherwise the transaction still blocks the request.
 //
-// Errors: those of the cluster. If the wait fails, the error wraps both that error and a remaining KeyIsLockedError.
+// If any transaction still blocks the request, resolve waits once at the end, with Cluster.Wait and
+// attempt.
+//
+// resolve returns the errors of the cluster. If the wait fails, the error wraps two errors: the
+// error of the wait, and the KeyIsLockedError of a lock that still blocks.
 func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, locks []*txn.KeyIsLockedError) error {
 	if len(locks) == 0 {
 		return nil
@@ -104,12 +113,23 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead returns the status of the transaction that holds the locks (statusOf). Unless the transaction is alive, endDead ends it
-// on their keys (endOther). All locks are of one transaction and one kind. callerTS is the timestamp of the read that has met
-// them, or 0 for a write. now is a recent timestamp, which decides whether a lock has expired.
+// endDead returns the status of the transaction that holds locks (statusOf), and whether that
+// transaction is alive. If the transaction is not alive, endDead ends it on the keys of locks
+// (endOther).
 //
-// A transaction is alive if its status has a lock or the action MinCommitTSPushed. It is also alive after a TxnNotFoundError: the
-// prewrite of its primary may still arrive. Errors: all others of the cluster.
+// callerTS is the timestamp of the read that has met the locks, or 0 for a write. now is a recent
+// timestamp, which decides whether a lock has expired.
+//
+// You may assume that locks is not empty, and that all locks are of one transaction and of one
+// kind.
+//
+// The transaction is alive in each of these cases:
+//   - The status has a lock.
+//   - The status has the action MinCommitTSPushed.
+//   - The status check fails with TxnNotFoundError. The prewrite of the primary may still arrive,
+//     so endDead doesn't return this error.
+//
+// endDead returns all other errors of the cluster.
 func endDead(
 	ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, callerTS, now uint64,
 ) (status txn.Status, alive bool, err error) {

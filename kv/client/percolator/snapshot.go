@@ -15,10 +15,16 @@ type Snapshot struct {
 	TS      uint64
 }
 
-// BatchGet returns the values of those keys that have one. If a key is locked by a transaction that may commit at or below the
-// timestamp, the value depends on that transaction's outcome: BatchGet resolves the lock and reads the key again. Errors:
-// KeyIsLockedError, if that transaction is undecided at the end of ctx; those of the cluster, including a Pair.Err that is not a
-// KeyIsLockedError.
+// BatchGet returns the values that keys have at the timestamp s.TS. A key without a value is not in
+// the map.
+//
+// A key may be locked by a transaction that may still commit at or below s.TS. The value then
+// depends on the outcome of that transaction. BatchGet resolves such locks, and reads the locked
+// keys again, until no lock blocks a key.
+//
+// The errors are:
+//   - KeyIsLockedError if such a transaction is still undecided when ctx ends.
+//   - Any error of the cluster. A Pair.Err that is not a KeyIsLockedError is such an error too.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

@@ -54,8 +54,14 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	return &Transaction{Snapshot: Snapshot{cluster, startTS}, began: began, changes: map[string]Change{}, checked: map[string]bool{}}, nil
 }
 
-// BatchGet returns the values of those keys that have one. A key in t.changes is read from there, and only the others from the
-// snapshot. Errors: t.failed, such as ErrEnded; those of Snapshot.BatchGet.
+// BatchGet returns the values of keys as this transaction sees them. A key without a value is not
+// in the map.
+//
+// For a key in t.changes, the change gives the answer, even if the change deletes the key. Only the
+// other keys are read from the snapshot.
+//
+// If t.failed is set, for example to ErrEnded, BatchGet returns t.failed. Other errors come from
+// Snapshot.BatchGet.
 func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.failed != nil {
 		return nil, t.failed

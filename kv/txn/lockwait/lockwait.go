@@ -49,18 +49,29 @@ type line struct {
 	free    bool   // the lock is released, and the first request was woken
 }
 
-// New returns a queue that has no requests, and knows the holder of no key.
+// New returns an empty queue. The queue has no requests, and knows no key and no holder.
 func New() *Queue {
 	return &Queue{requests: map[uint64]Wait{}, keys: map[string]*line{}, transactions: map[uint64][]Wait{}}
 }
 
-// Add puts a request with a new ID into the queue, where it stays until Remove. w.LockedBy is another transaction, and the key's
-// holder from now on, even if Add fails. If that is a new holder, a reservation ends. Otherwise it stays, and w belongs to a younger
-// transaction: an older one wouldn't wait.
+// Add puts the request w into the queue. The request stays there until Remove.
 //
-// If the holder waits for w's transaction, directly or through others, none of them could ever go on. Then the request is not
-// added, and the error is a DeadlockError with one such cycle. The search must visit no transaction twice: new holders can close
-// cycles that Add has never seen.
+// You may assume that no request in the queue has w.ID, and that w.LockedBy != w.StartTS.
+//
+// From now on w.LockedBy is the holder of w.Key, even if Add returns an error. If the key was
+// reserved for another transaction than w.LockedBy, the reservation ends. If the key was reserved
+// for w.LockedBy, the reservation stays. You may assume that w's transaction is then younger than
+// w.LockedBy, because an older transaction would not wait.
+//
+// The holder may itself wait for w's transaction, directly or through other transactions. Then none
+// of these transactions could ever go on. In that case Add doesn't add w, and returns a
+// DeadlockError with one such cycle.
+//
+// Example: transaction 10 waits for 20, and 20 waits for 30. A request of 30 that is locked by 10
+// gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
+//
+// The search for the cycle must visit no transaction twice. A change of a holder can close a cycle
+// that Add has never seen, and the search must not run around such a cycle forever.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -100,17 +111,23 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked reports that a transaction has locked a key. It is the holder now, also if it has overtaken the queue, and a reservation
-// ends.
+// Locked tells the queue that the transaction startTS has locked key. That transaction is the key's
+// holder now, even if the key was reserved for another transaction. The key is no longer reserved.
+// If no request waits for key, nothing changes.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
 	}
 }
 
-// Released reports that the lock of a key is free, and returns the request to wake, if there is one for the key. So that no
-// transaction starves, it picks the oldest transaction's request; the lowest ID breaks a tie. The request stays in the queue, and the key is
-// reserved for its transaction, which is the holder now.
+// Released tells the queue that the lock of key is free. It returns the ID of the request to wake,
+// or false if no request waits for key.
+//
+// Released chooses the request with the lowest StartTS, so that no transaction waits forever. Among
+// requests with the same StartTS, Released chooses the lowest ID.
+//
+// The chosen request stays in the queue. The key is now reserved for the transaction of that
+// request, and that transaction is the key's holder.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	l := q.keys[string(key)]
 	if l == nil {
@@ -120,7 +137,8 @@ func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 	return l.waiting[0].ID, true
 }
 
-// Reserved returns the transaction for which a free key is reserved, or 0. Younger transactions must not take the key meanwhile.
+// Reserved returns the start timestamp of the transaction for which key is reserved, or 0 if key is
+// not reserved. The caller uses the result to keep younger transactions from taking the key.
 func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	if l := q.keys[string(key)]; l != nil && l.free {
 		return l.holder
@@ -128,8 +146,11 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove takes a request out of the queue; an unknown one is ignored. If the key is still reserved for this very request, no other
-// event would wake the rest. So Remove passes the key on, and returns what Released returns.
+// Remove takes the request id out of the queue. An unknown id changes nothing.
+//
+// Released may have chosen this very request, and the key may still be reserved for the request.
+// Then no other event would wake the remaining requests for the key. So Remove passes the key on as
+// Released does, and returns the same result. In all other cases ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {
@@ -153,8 +174,9 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction than their own, in the order of their IDs. LockedBy is the present
-// holder of the key.
+// Waits returns the requests that wait for another transaction, in the order of their IDs. In each
+// returned request, LockedBy is the present holder of the key. A request is left out if its own
+// transaction is the holder.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		if w.LockedBy = q.keys[string(w.Key)].holder; w.LockedBy != w.StartTS {

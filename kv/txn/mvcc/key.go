@@ -49,14 +49,19 @@ func (k Key) User() ([]byte, error) {
 // timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
-// appendAt appends to b the stored key of the version at ts, as the top of this file draws it. A seek to that key must find the
-// newest version at or below ts.
+// appendAt appends the stored key of k's version at ts to b, and returns the result. The top of
+// this file draws the format. Stored keys sort so that a seek to the result finds k's newest
+// version at or below ts.
+//
+// Example: for ts 1, appendAt appends k and then the bytes FF FF FF FF FF FF FF FE.
 func (k Key) appendAt(b []byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, k...), ^ts)
 }
 
-// splitVersion undoes Key.At. The key is a part of stored, not a copy, and its encoding is not checked. Error: engine.ErrCorrupt,
-// unless stored is longer than a timestamp.
+// splitVersion is the reverse of Key.At: it splits a stored key into the key k and the timestamp
+// ts. k is a part of stored, not a copy. splitVersion doesn't check the encoding of k.
+//
+// The error is engine.ErrCorrupt if len(stored) <= 8, the size of a timestamp.
 func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 	end := len(stored) - timestampSize
 	if end <= 0 {

@@ -27,9 +27,16 @@ func (r *Reader) Close() {
 	}
 }
 
-// Get returns the value of a key at a timestamp: that of the newest put at or below ts, unless a delete is newer. It ignores
-// locks. An empty value is found, and is not nil. The value belongs to the caller.
-// Errors: those of the snapshot, engine.ErrCorrupt.
+// Get returns the value that key has at the timestamp ts. The newest put or delete with CommitTS <=
+// ts decides. If that record is a delete, or if there is no such record, found is false. Get
+// ignores locks.
+//
+// Example: key has a put of "x" at 10 and a delete at 20. Get finds "x" for 10 <= ts < 20, and
+// nothing for any other ts.
+//
+// An empty value is found too, and is not nil. The value belongs to the caller.
+//
+// Get returns engine.ErrCorrupt for damaged records, and any error of the snapshot.
 func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	version, found, err := r.Change(key, ts)
 	if err != nil || !found || version.Kind == KindDelete {
@@ -39,9 +46,13 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of a key at or below ts (decodeVersion), of any kind, rollbacks included. Its cost doesn't
-// depend on the number of versions. All reads share one iterator: see [Reader.iterator]. Errors: engine.ErrCorrupt,
-// or an error from the snapshot.
+// Newest returns the newest write record of key with CommitTS <= ts (decodeVersion). The record may
+// be of any kind, even a rollback. If key has no such record, found is false.
+//
+// The cost must not depend on the number of versions. All reads share one iterator: see
+// [Reader.iterator].
+//
+// Newest returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
 	it, err := r.iterator()
 	if err != nil {
@@ -54,8 +65,14 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 	return version, err == nil, err
 }
 
-// Change returns the newest put or delete of a key at or below ts. A contended key has thousands of lock and rollback records, so
-// the read must not visit records that it can skip ([Version.before]). Errors: engine.ErrCorrupt, or an error from the snapshot.
+// Change returns the newest put or delete of key with CommitTS <= ts. If key has no such record,
+// found is false.
+//
+// Records of locks and rollbacks don't count, and a key that many transactions want has thousands
+// of them. [Version.before] says where the search can go on after such a record. Change must not
+// visit the records in between.
+//
+// Change returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
 	for {
 		version, found, err = r.Newest(key, ts)
@@ -132,12 +149,20 @@ const (
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction with this start timestamp ended on a key, and for Committed the commit timestamp. It looks at
-// write records only: a transaction whose outcome is Unknown may have a lock on the key. A rollback may share its record with
-// another transaction's commit (Write.OverlappedRollback). Errors: engine.ErrCorrupt, or an error from the snapshot.
+// Outcome returns how the transaction that began at startTS has ended on key:
+//   - RolledBack if key has a rollback record at startTS. Another transaction may have committed at
+//     startTS, and then both share one record (Write.OverlappedRollback).
+//   - Committed and the record's commit timestamp, if key has any other write record with this
+//     StartTS.
+//   - Unknown otherwise. Outcome looks only at write records, so the transaction may still have a
+//     lock on key.
 //
-// Most transactions end soon after they begin, and may ask much later. So records that are older than startTS, or newer than the
-// transaction's own record, must cost no moves of the iterator.
+// Most transactions end soon after they begin, but a client may ask much later. So the iterator may
+// visit only the records from startTS up to the transaction's own record. Older and newer records
+// must cost no moves of the iterator.
+//
+// Outcome returns engine.ErrCorrupt for a record that doesn't decode, and any error of the
+// snapshot.
 func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uint64, err error) {
 	it, err := r.iterator()
 	if err != nil {

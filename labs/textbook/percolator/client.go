@@ -10,8 +10,11 @@ import (
 	"slices"
 )
 
-// Begin returns a transaction that reads the snapshot at startTS, without calling the cluster. A transaction that writes has a
-// start timestamp of its own, from Cluster.Timestamp. One that only reads may have any timestamp of the past.
+// Begin returns a transaction that reads the snapshot at startTS. Begin itself makes no call to
+// cluster.
+//
+// You may assume that a transaction that writes has its own startTS, from Cluster.Timestamp. A
+// transaction that only reads may have any timestamp of the past as its startTS.
 func Begin(cluster Cluster, startTS uint64) Transaction {
 	return &transaction{cluster: cluster, startTS: startTS, writes: map[string]*string{}}
 }

@@ -12,11 +12,18 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Execute runs a request that a transaction has passed to Cluster.Send, on a snapshot of the store's engine. It returns the reply,
-// and the writes, which may be nil. The store makes them durable, atomically, before it replies and before it executes the next
-// request. The engine is empty at first, all of its column families are free to use, and it is the store's only memory.
+// Execute runs one request on a store. request is what a transaction has passed to Cluster.Send,
+// and snapshot shows the store's engine. Execute returns the reply for the transaction, and the
+// writes for the engine. writes may be nil.
 //
-// An error of the snapshot is returned. Then the store writes nothing, and doesn't reply.
+// You may assume:
+//   - The store makes writes durable, atomically, before it sends the reply and before it executes
+//     the next request.
+//   - The engine is empty at first, and all of its column families are free to use.
+//
+// The engine is the store's only memory: Execute must keep no state anywhere else.
+//
+// If snapshot fails, Execute returns that error. The store then writes nothing and doesn't reply.
 func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *engine.Batch, err error) {
 	r := row{snapshot: snapshot, writes: &engine.Batch{}}
 	if err := json.Unmarshal(request, &r.command); err != nil {

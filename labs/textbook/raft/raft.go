@@ -7,8 +7,13 @@ import (
 	"slices"
 )
 
-// New starts a node as a follower, with the state in config.Saved. Before the node applies a command, it restores its saved
-// snapshot, if it has one. The rules that it must keep are in the package's documentation, and in the handout of stage 6a.
+// New starts a node as a follower, with the state in config.Saved. At the first start config.Saved
+// is empty.
+//
+// If the saved state has a snapshot, the node passes that snapshot to Host.Restore before the node
+// applies any command.
+//
+// The package's documentation and the handout of stage 6a list the rules that the node must keep.
 func New(config Config) Node {
 	n := &node{Config: config}
 	if len(config.Saved) > 0 {

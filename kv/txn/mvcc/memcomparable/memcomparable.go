@@ -33,7 +33,9 @@ const (
 // ErrInvalid is the error of Decode for bytes that Encode never returns.
 var ErrInvalid = errors.New("not a memcomparable key")
 
-// Encode returns the encoding of key, in new memory. The empty key has an encoding as well.
+// Encode returns the encoding of key, in new memory. The documentation of the package draws the
+// format. The last group always has padding, so the encoding has len(key)/8+1 groups of 9 bytes.
+// The empty key has an encoding too.
 func Encode(key []byte) []byte {
 	encoded := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -49,8 +51,13 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode returns the key whose encoding is at the beginning of encoded, in new memory, and the bytes that follow the encoding.
-// Error: ErrInvalid, for an incomplete group, an unknown marker, or padding that isn't zero.
+// Decode reads the encoding at the beginning of encoded. It returns the decoded key in new memory,
+// and rest, the bytes that follow the encoding. So Decode(Encode(k) + suffix) returns k and suffix.
+//
+// The error is ErrInvalid in each of these cases:
+//   - encoded ends before the last group is complete.
+//   - A marker is not between F7 and FF.
+//   - A byte of padding is not zero.
 func Decode(encoded []byte) (key, rest []byte, err error) {
 	key = make([]byte, 0, len(encoded))
 	for rest = encoded; len(rest) > groupSize; {
