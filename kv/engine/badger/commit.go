@@ -25,12 +25,12 @@ var errLostCommit = errors.New("badger could not write or sync its log")
 // commit writes batches as one transaction and returns when it is durable. One goroutine at a time may call it. After an
 // error nothing was written.
 func (e *Engine) commit(batches []*engine.Batch) error {
-	txn := e.db.NewTransaction(true)
+	txn := e.beginWrite()
 	if err := e.stage(txn, batches); err != nil {
-		txn.Discard()
+		txn.discard()
 		return err
 	}
-	if err := txn.Commit(); err != nil {
+	if err := txn.raw.Commit(); err != nil {
 		e.fatal(err)
 	}
 	if got, err := readSequence(e.db); err != nil || got != e.sequence+1 {
@@ -41,20 +41,20 @@ func (e *Engine) commit(batches []*engine.Batch) error {
 }
 
 // stage puts batches and the sequence number into txn.
-func (e *Engine) stage(txn *badger.Txn, batches []*engine.Batch) error {
+func (e *Engine) stage(txn *transaction, batches []*engine.Batch) error {
 	for _, b := range batches {
 		if err := stageBatch(txn, b); err != nil {
 			return err
 		}
 	}
-	return txn.Set(bytes.Clone(sequenceKey), binary.BigEndian.AppendUint64(nil, e.sequence+1))
+	return txn.raw.Set(bytes.Clone(sequenceKey), binary.BigEndian.AppendUint64(nil, e.sequence+1))
 }
 
 // readSequence returns the number of the last transaction in the store, 0 in an empty one.
 func readSequence(db *badger.DB) (uint64, error) {
 	txn := db.NewTransaction(false)
 	defer txn.Discard()
-	item, err := txn.Get(sequenceKey) // reads the newest state, so a point get is safe (see getByIterator)
+	item, err := txn.Get(sequenceKey) // reads the newest state, so a point get is safe (see transaction.get)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return 0, nil
 	}

@@ -11,9 +11,10 @@
 //   - Commit returns nil although the log could not be written or synced: each transaction writes a number, and reads it
 //     back (commit.go).
 //   - A failed flush is only logged, and later writes hang: an error in badger's log ends the process (open.go).
-//   - A point get in an old snapshot can miss a key: reads use an iterator (snapshot.go).
+//   - A point get in an old snapshot can miss a key: reads use an iterator (transaction.go).
 //   - Tables have no checksums: each value has one (checksum.go).
-//   - Badger modifies the entries that it gets: no entry is used twice (stage.go).
+//   - Badger modifies the entries that it gets: it gets copies (transaction.go).
+//   - An iterator with bounds panics in a transaction that has written: cursors have no bounds (transaction.go).
 //   - A crash can tear a transaction that is not synced: every write is synced.
 //   - Its defaults take 607 MiB of memory and 256 MiB of disk: ours take 20 and 16.
 //

@@ -104,7 +104,7 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	}
 	missed := 0
 	for i := range keys {
-		if _, err := s.(*snapshot).txn.Get(encodeKey(engine.Default, key(i))); errors.Is(err, badger.ErrKeyNotFound) {
+		if _, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i))); errors.Is(err, badger.ErrKeyNotFound) {
 			missed++
 		}
 		got, err := s.Get(engine.Default, key(i))
@@ -117,7 +117,7 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 // TestFlippedValueIsFound changes a stored value, but not its checksum.
 func TestFlippedValueIsFound(t *testing.T) {
 	e := openForTest(t)
-	key := encodeKey(engine.Default, []byte("k"))
+	key := EncodeKey(engine.Default, []byte("k"))
 	stored := encodeValue(key, []byte("value"))
 	stored[len(stored)-1] ^= 1
 	require.NoError(t, e.db.Update(func(txn *badger.Txn) error { return txn.Set(key, stored) }))

@@ -1,6 +1,6 @@
 //go:build cgo
 
-// Iterators. A badger iterator moves in one direction only, so each iterator here uses two, and changes direction by a seek.
+// Iterators. A cursor moves in one direction only, so an iterator has two, and turns by a seek.
 //
 //	offLow ◄── Prev ── pair ── Next ──► offHigh         unpositioned: Next is First, Prev is Last
 //	   └── Next: First    ▲    Prev: Last ──┘
@@ -10,8 +10,6 @@ package badger
 import (
 	"bytes"
 	"fmt"
-
-	"github.com/Connor1996/badger"
 
 	"tinykv/kv/engine"
 )
@@ -33,11 +31,11 @@ type iterator struct {
 	cf           engine.CF
 	lower, upper []byte // encoded; always set, so that the iterator stays in its column family
 
-	forward, reverse *badger.Iterator // nil until the first move in that direction
-	reversed         bool             // the last move used reverse; the other one may be anywhere
+	forward, reverse *cursor // nil until the first move in that direction
+	reversed         bool    // the last move used reverse; the other cursor may be anywhere
 
 	at         position
-	key, value []byte // of the current pair: encoded key, value without checksum; the next pair reuses their memory
+	key, value []byte // of the current pair; key is encoded
 	err        error
 }
 
@@ -48,13 +46,20 @@ func (it *iterator) First() bool { return it.seekGE(it.lower) }
 func (it *iterator) Last() bool { return it.seekLT(it.upper) }
 
 // SeekGE implements engine.Iterator.
-func (it *iterator) SeekGE(key []byte) bool { return it.seekGE(encodeKey(it.cf, key)) }
+func (it *iterator) SeekGE(key []byte) bool { return it.seekGE(EncodeKey(it.cf, key)) }
 
 // SeekLT implements engine.Iterator.
-func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(encodeKey(it.cf, key)) }
+func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, key)) }
 
-// Next implements engine.Iterator: on a pair it moves to the first pair with a greater key. The diagram above shows the other
-// positions. A stopped iterator doesn't move. forward is on the current pair only if it made the last move.
+// Next implements engine.Iterator. It reports whether the iterator is on a pair afterwards. The
+// move depends on it.at:
+//
+//	unpositioned, offLow   to the first pair of the range
+//	onPair                 to the first pair whose key is > it.key
+//	offHigh, stopped       no move
+//
+// it.forward is on the current pair only if it.reversed is false. Otherwise it.forward may be nil
+// or anywhere. After you move a cursor, call it.land.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -63,14 +68,21 @@ func (it *iterator) Next() bool {
 		if it.reversed {
 			return it.seekGE(append(it.key, 0)) // the least key above this one
 		}
-		it.forward.Next()
+		it.forward.next()
 		return it.land(it.forward)
 	}
 	return false
 }
 
-// Prev implements engine.Iterator: on a pair it moves to the last pair with a smaller key. Otherwise it mirrors Next. On a
-// reverse badger iterator, Next moves to the previous key.
+// Prev implements engine.Iterator. It reports whether the iterator is on a pair afterwards. The
+// move depends on it.at:
+//
+//	unpositioned, offHigh  to the last pair of the range
+//	onPair                 to the last pair whose key is < it.key
+//	offLow, stopped        no move
+//
+// it.reverse is on the current pair only if it.reversed is true. Otherwise it.reverse may be nil
+// or anywhere. After you move a cursor, call it.land.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -79,15 +91,14 @@ func (it *iterator) Prev() bool {
 		if !it.reversed {
 			return it.seekLT(it.key)
 		}
-		it.reverse.Next()
+		it.reverse.next()
 		return it.land(it.reverse)
 	}
 	return false
 }
 
-// seekGE moves to the first pair whose encoded key is >= key, and reports whether there is one. A key below lower counts as
-// lower. A stopped iterator doesn't move. Afterwards it.forward, which is nil before its first move, is on that pair, and at, key
-// and value describe the pair (see land).
+// seekGE moves to the first pair whose encoded key is >= max(key, it.lower), and reports whether
+// the range has such a pair. A stopped iterator doesn't move.
 func (it *iterator) seekGE(key []byte) bool {
 	if it.at == stopped {
 		return false
@@ -96,15 +107,21 @@ func (it *iterator) seekGE(key []byte) bool {
 		key = it.lower
 	}
 	if it.forward == nil {
-		it.forward = it.s.txn.NewIterator(badger.IteratorOptions{StartKey: it.lower, EndKey: it.upper})
+		it.forward = it.s.txn.forwardCursor()
 	}
 	it.reversed = false
-	it.forward.Seek(key)
+	it.forward.seek(key)
 	return it.land(it.forward)
 }
 
-// seekLT moves to the last pair whose encoded key is < key, and reports whether there is one. A key above upper counts as
-// upper. Otherwise it is like seekGE, with reverse. On a reverse badger iterator, Seek moves to the last key <= its argument.
+// seekLT moves to the last pair whose encoded key is < min(key, it.upper), and reports whether the
+// range has such a pair. A stopped iterator doesn't move.
+//
+// seekLT is the mirror image of seekGE: it uses it.reverse, and sets it.reversed. There is one
+// difference. The seek of a reverse cursor may stop on a key that equals its argument, and seekLT
+// must not.
+//
+// Example: with the keys b and d, a seek for d ends on b, and a seek for b ends on no pair.
 func (it *iterator) seekLT(key []byte) bool {
 	if it.at == stopped {
 		return false
@@ -113,23 +130,30 @@ func (it *iterator) seekLT(key []byte) bool {
 		key = it.upper
 	}
 	if it.reverse == nil {
-		it.reverse = it.s.txn.NewIterator(badger.IteratorOptions{Reverse: true, StartKey: it.lower, EndKey: it.upper})
+		it.reverse = it.s.txn.reverseCursor()
 	}
 	it.reversed = true
-	it.reverse.Seek(key) // to the last key <= key
-	if it.reverse.Valid() && bytes.Equal(it.reverse.Item().Key(), key) {
-		it.reverse.Next()
+	it.reverse.seek(key) // to the last key <= key
+	if it.reverse.valid() && bytes.Equal(it.reverse.key(), key) {
+		it.reverse.next()
 	}
 	return it.land(it.reverse)
 }
 
-// land sets at, key and value from the position of b, the badger iterator that made the last move. It reports whether b is on a pair
-// in [lower, upper). key and value are copies; value comes from decodeValue. Without a pair, at is offLow after a reverse
-// move, and else offHigh. If the value can't be read or is damaged, the iterator stops with that error (iterator.stop).
-func (it *iterator) land(b *badger.Iterator) bool {
-	inside := b.Valid()
+// land copies the position of the cursor c into the iterator, and reports whether the iterator is
+// on a pair. There are three cases:
+//
+//   - c is not valid, or c.key() is outside [it.lower, it.upper). Then it.at becomes offLow if
+//     it.reversed is true, and offHigh otherwise.
+//   - c.key() is in the range, and c.value() returns an error. Then the iterator stops with that
+//     error (it.stop).
+//   - Otherwise it.at becomes onPair, and it.key and it.value become copies of the cursor's pair.
+//
+// You may assume that c has just moved, and that it.reversed is the direction of c.
+func (it *iterator) land(c *cursor) bool {
+	inside := c.valid()
 	if inside {
-		key := b.Item().Key()
+		key := c.key()
 		inside = bytes.Compare(key, it.lower) >= 0 && bytes.Compare(key, it.upper) < 0
 	}
 	if !inside {
@@ -139,17 +163,13 @@ func (it *iterator) land(b *badger.Iterator) bool {
 		}
 		return false
 	}
-	item := b.Item()
-	it.key = append(it.key[:0], item.Key()...)
-	stored, err := item.Value()
-	if err == nil {
-		stored, err = decodeValue(it.key, stored)
-	}
+	it.key = append(it.key[:0], c.key()...)
+	value, err := c.value()
 	if err != nil {
 		it.stop(fmt.Errorf("iterate over %v: %w", it.cf, err))
 		return false
 	}
-	it.value = append(it.value[:0], stored...)
+	it.value = append(it.value[:0], value...)
 	it.at = onPair
 	return true
 }
@@ -184,12 +204,12 @@ func (it *iterator) Close() error {
 	return err
 }
 
-// stop closes badger's iterators and sets the error that Err returns. Every later move returns false.
+// stop closes the cursors and sets the error that Err returns. Every later move returns false.
 func (it *iterator) stop(err error) {
 	it.at, it.err = stopped, err
-	for _, b := range []*badger.Iterator{it.forward, it.reverse} {
-		if b != nil {
-			b.Close()
+	for _, c := range []*cursor{it.forward, it.reverse} {
+		if c != nil {
+			c.close()
 		}
 	}
 	it.forward, it.reverse = nil, nil

@@ -1,5 +1,3 @@
-//go:build cgo
-
 // Column families: badger has one key space, so each key begins with a byte for its column family.
 //
 //	'd' user key    default
@@ -26,9 +24,12 @@ var cfPrefix = [...]byte{
 	engine.Raw: 'r', engine.RawLock: 's', engine.RawWrite: 't', engine.Meta: 'm',
 }
 
-// encodeKey returns badger's key for a key of cf: the prefix from cfPrefix, then the key. The result is a new slice. Keys of
-// one column family keep their order.
-func encodeKey(cf engine.CF, key []byte) []byte {
+// EncodeKey returns the key under which badger stores key of the column family cf: the byte
+// cfPrefix[cf], followed by the bytes of key. The result is a new slice.
+//
+//	EncodeKey(engine.Default, "cat") = "dcat"
+//	EncodeKey(engine.Lock, "cat")    = "lcat"
+func EncodeKey(cf engine.CF, key []byte) []byte {
 	encoded := make([]byte, 0, 1+len(key))
 	return append(append(encoded, cfPrefix[cf]), key...)
 }
@@ -36,14 +37,19 @@ func encodeKey(cf engine.CF, key []byte) []byte {
 // decodeKey returns the user's key from an encoded one. The result is a part of encoded, not a copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// encodeRange returns the encoded bounds of the range [start, end) of cf. An empty start means the first key of cf, and an
-// empty end means that the range includes the last key of cf. The result contains no key of another column family. If
-// [start, end) is inverted, so is the result.
-func encodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {
+// EncodeRange returns the bounds in badger of the range [start, end) of cf. An empty end means that
+// the range has no upper limit within cf. For each key k of cf:
+//
+//	lower <= EncodeKey(cf, k) < upper   exactly if   start <= k and (k < end or end is empty)
+//
+// No key of another column family is in [lower, upper). Both results are new slices.
+//
+//	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
+func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {
 	if len(end) == 0 {
-		return encodeKey(cf, start), []byte{cfPrefix[cf] + 1}
+		return EncodeKey(cf, start), []byte{cfPrefix[cf] + 1}
 	}
-	return encodeKey(cf, start), encodeKey(cf, end)
+	return EncodeKey(cf, start), EncodeKey(cf, end)
 }
 
 // checkCF returns engine.ErrUnknownCF if cf does not exist.

@@ -25,7 +25,7 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 	if err := checkCF(cf); err != nil {
 		return 0, err
 	}
-	lower, upper := encodeRange(cf, start, end)
+	lower, upper := EncodeRange(cf, start, end)
 	txn := e.db.NewTransaction(false)
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{StartKey: lower, EndKey: upper})

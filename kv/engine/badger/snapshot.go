@@ -5,10 +5,7 @@
 package badger
 
 import (
-	"bytes"
 	"sync"
-
-	"github.com/Connor1996/badger"
 
 	"tinykv/kv/engine"
 )
@@ -17,27 +14,35 @@ import (
 type snapshot struct {
 	e *Engine
 
-	// mu is held for reading by Get and Iterator, and for writing by Close: badger panics if a discarded transaction is used.
-	// Iterators move without it, because the caller doesn't close a snapshot while one moves.
+	// Get and Iterator hold mu for reading, and Close holds mu for writing. So no goroutine uses txn
+	// after discard. Iterators move without mu: the caller doesn't close a snapshot during a move.
 	mu  sync.RWMutex
-	txn *badger.Txn // nil once closed
+	txn *transaction // nil once closed
 
-	itersMu sync.Mutex
+	itersMu sync.Mutex             // guards iters among the goroutines that hold mu for reading
 	iters   map[*iterator]struct{} // the open ones
 }
 
-// Snapshot implements engine.Engine. The snapshot reads from a read-only transaction of badger, which sees everything that was
-// committed before it began, and nothing later. The snapshot enters e.gate, and leaves the gate when the snapshot is closed:
-// Close of the engine waits for that. If the engine is closed, Enter returns engine.ErrClosed.
+// Snapshot implements engine.Engine. It returns a *snapshot with a new read-only transaction
+// (e.beginRead) and no open iterators.
+//
+// e.gate counts the users of the engine, and Engine.Close waits until all users have left. An open
+// snapshot is a user: call e.gate.Enter first. If the engine is closed, Enter returns
+// engine.ErrClosed, and Snapshot returns that error.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
 	}
-	return &snapshot{e: e, txn: e.db.NewTransaction(false), iters: map[*iterator]struct{}{}}, nil
+	return &snapshot{e: e, txn: e.beginRead(), iters: map[*iterator]struct{}{}}, nil
 }
 
-// Get implements engine.Snapshot. Errors: engine.ErrUnknownCF (checkCF), engine.ErrClosed, and those of getByIterator, which
-// reads the value. It may run concurrently with other reads and with Close: see mu.
+// Get implements engine.Snapshot. It returns the value of key in cf, as s.txn sees it (s.txn.get).
+// Other goroutines may call Get, Iterator and Close at the same time: see s.mu.
+//
+// Errors:
+//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
+//   - engine.ErrClosed if s is closed;
+//   - the errors of s.txn.get.
 func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -47,34 +52,18 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if s.txn == nil {
 		return nil, engine.ErrClosed
 	}
-	return getByIterator(s.txn, encodeKey(cf, key))
+	return s.txn.get(EncodeKey(cf, key))
 }
 
-// getByIterator returns a copy of the value of an encoded key, as txn sees it. The copy is never nil. Errors: engine.ErrNotFound if
-// txn sees no such key; engine.ErrCorrupt if the checksum is wrong (decodeValue); or badger's own.
+// Iterator implements engine.Snapshot. It returns an *iterator in which s, cf, lower and upper are
+// set. lower and upper are the encoded bounds of [opts.Lower, opts.Upper): see EncodeRange.
 //
-// It uses an iterator because badger's Txn.Get returns the version from the newest table that has the key, which may be too
-// new for txn, and then finds nothing. The iterator needs no bounds. An EndKey, if set, is exclusive.
-func getByIterator(txn *badger.Txn, key []byte) ([]byte, error) {
-	it := txn.NewIterator(badger.IteratorOptions{}) // bounds cost a search in every table before the search
-	defer it.Close()
-	it.Seek(key)
-	if !it.Valid() || !bytes.Equal(it.Item().Key(), key) {
-		return nil, engine.ErrNotFound
-	}
-	stored, err := it.Item().Value()
-	if err != nil {
-		return nil, err
-	}
-	value, err := decodeValue(key, stored)
-	if err != nil {
-		return nil, err
-	}
-	return append([]byte{}, value...), nil
-}
-
-// Iterator implements engine.Snapshot. Errors: engine.ErrUnknownCF, engine.ErrClosed. The new iterator has both bounds set and
-// encoded (encodeRange), and no badger iterator yet: its first move creates one. The new iterator stays in iters until it is closed.
+// Iterator adds the result to s.iters, so that Close can stop it. Other goroutines may call Get,
+// Iterator and Close at the same time: see s.mu and s.itersMu.
+//
+// Errors:
+//   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
+//   - engine.ErrClosed if s is closed.
 func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if err := checkCF(cf); err != nil {
 		return nil, err
@@ -85,16 +74,21 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 		return nil, engine.ErrClosed
 	}
 	it := &iterator{s: s, cf: cf}
-	it.lower, it.upper = encodeRange(cf, opts.Lower, opts.Upper)
+	it.lower, it.upper = EncodeRange(cf, opts.Lower, opts.Upper)
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
 	s.iters[it] = struct{}{}
 	return it, nil
 }
 
-// Close implements engine.Snapshot. Afterwards the iterators that were open are stopped with engine.ErrClosed (iterator.stop),
-// txn is discarded and nil, and the snapshot has left e.gate. Badger panics if a transaction is discarded before its iterators
-// are closed.
+// Close implements engine.Snapshot. If s is closed already, Close returns engine.ErrClosed and
+// changes nothing. Otherwise it releases what s holds, in this order:
+//
+//  1. Each iterator in s.iters is stopped with engine.ErrClosed (iterator.stop).
+//  2. s.txn is discarded, and set to nil.
+//  3. The snapshot leaves the engine's gate (s.e.gate.Leave).
+//
+// Other goroutines may call Get, Iterator and Close at the same time: see s.mu.
 func (s *snapshot) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,7 +98,7 @@ func (s *snapshot) Close() error {
 	for it := range s.iters {
 		it.stop(engine.ErrClosed)
 	}
-	s.txn.Discard()
+	s.txn.discard()
 	s.txn = nil
 	s.e.gate.Leave()
 	return nil

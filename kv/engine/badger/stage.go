@@ -1,6 +1,6 @@
 //go:build cgo
 
-// Staging: the operations of a batch become pending writes of a badger transaction.
+// Staging: the operations of a batch become writes of a transaction.
 
 package badger
 
@@ -8,26 +8,27 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/Connor1996/badger"
-
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of b to txn, in order. A later operation on a key replaces an earlier one, also from the
-// same batch. Keys are stored encoded (encodeKey), values with a checksum (encodeValue).
+// stageBatch adds the operations of b to txn, in the order of b.Ops(). What an operation op does
+// depends on op.Kind:
 //
-// Badger keeps each slice that it gets until the commit, and modifies it: pass only newly allocated slices.
+//	engine.OpPut          txn.put sets op.Key of op.CF to op.Value
+//	engine.OpDelete       txn.delete removes op.Key of op.CF
+//	engine.OpDeleteRange  stageRangeDelete removes the range [op.Key, op.Value) of op.CF
 //
-// It returns errors of badger and of stageRangeDelete unchanged. After an error the caller discards txn.
-func stageBatch(txn *badger.Txn, b *engine.Batch) error {
+// txn.put and txn.delete take encoded keys (EncodeKey). stageBatch returns the first error.
+//
+// You may assume that b is valid. The caller commits txn, or discards txn after an error.
+func stageBatch(txn *transaction, b *engine.Batch) error {
 	for op := range b.Ops() {
 		var err error
 		switch op.Kind {
 		case engine.OpPut:
-			key := encodeKey(op.CF, op.Key)
-			err = txn.Set(key, encodeValue(key, op.Value))
+			err = txn.put(EncodeKey(op.CF, op.Key), op.Value)
 		case engine.OpDelete:
-			err = txn.Delete(encodeKey(op.CF, op.Key))
+			err = txn.delete(EncodeKey(op.CF, op.Key))
 		case engine.OpDeleteRange:
 			err = stageRangeDelete(txn, op.CF, op.Key, op.Value)
 		}
@@ -38,22 +39,21 @@ func stageBatch(txn *badger.Txn, b *engine.Batch) error {
 	return nil
 }
 
-// stageRangeDelete deletes every key of cf in [start, end) that txn sees: those in the store, and those that txn itself has
-// put. An empty end means that the range includes the last key of cf; an inverted range is empty. Badger has no range
-// delete, so each key is deleted individually.
+// stageRangeDelete deletes each key k of cf with start <= k < end from txn. That includes the keys
+// that txn has put itself. If end is empty, the range has no upper limit within cf. Otherwise, if
+// start >= end, the range has no keys.
 //
-// If the encoded keys, with engine.OpOverhead for each, take more than engine.MaxBatchSize, the error is
-// engine.ErrTooLarge. The function never holds more keys than that in memory.
+// Badger has no range delete: find the keys with txn.forwardCursor, and delete each key.
 //
-// Badger panics if an iterator of a transaction with pending writes has a StartKey or an EndKey.
-func stageRangeDelete(txn *badger.Txn, cf engine.CF, start, end []byte) error {
-	lower, upper := encodeRange(cf, start, end)
-	it := txn.NewIterator(badger.IteratorOptions{})
-	defer it.Close()
+// Each deleted key counts as len(encoded key) + engine.OpOverhead bytes. As soon as the sum
+// exceeds engine.MaxBatchSize, stageRangeDelete returns engine.ErrTooLarge.
+func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
+	lower, upper := EncodeRange(cf, start, end)
+	c := txn.forwardCursor()
+	defer c.close()
 	size := 0
-	var keys [][]byte
-	for it.Seek(lower); it.Valid(); it.Next() {
-		key := it.Item().KeyCopy(nil)
+	for c.seek(lower); c.valid(); c.next() {
+		key := c.key()
 		if bytes.Compare(key, upper) >= 0 {
 			break
 		}
@@ -61,10 +61,7 @@ func stageRangeDelete(txn *badger.Txn, cf engine.CF, start, end []byte) error {
 			return fmt.Errorf("%w: the range [%q, %q) of %v holds too many keys to delete at once, delete it in parts",
 				engine.ErrTooLarge, start, end, cf)
 		}
-		keys = append(keys, key)
-	}
-	for _, key := range keys {
-		if err := txn.Delete(key); err != nil {
+		if err := txn.delete(key); err != nil {
 			return err
 		}
 	}

@@ -132,6 +132,40 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	return []string{s.Handout + " names no first test"}, nil
 }
 
+// stepRow matches a row of a handout's table that begins with a function and ends with its test.
+var stepRow = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\|.* `(Test\\w+)` \\|$")
+
+// checkSteps follows the handout's table of steps, if it has one. The test in each row must pass
+// while the functions of all later rows are stubs.
+func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	rows := stepRow.FindAllStringSubmatch(string(p.Reference[s.Handout]), -1)
+	rest := s
+	for _, row := range rows {
+		function, test := row[1], row[2]
+		rest.Functions = slices.DeleteFunc(slices.Clone(rest.Functions), func(f course.Function) bool {
+			return f.Name == function
+		})
+		stubs, err := starter.Stubs(p.Reference, rest)
+		if err != nil {
+			return []string{err.Error()}, nil
+		}
+		step := s
+		step.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return t.Name != test })
+		if len(step.Tests) == 0 {
+			return []string{fmt.Sprintf("the step %s names %s, which the stage doesn't have", function, test)}, nil
+		}
+		found, err := p.runTests(ctx, stubs, step, passes)
+		if err != nil {
+			return nil, err
+		}
+		problems = append(problems, found...)
+	}
+	if len(rows) > 0 && len(rest.Functions) > 0 {
+		problems = append(problems, fmt.Sprintf("the table of steps lacks %v", rest.Functions))
+	}
+	return problems, nil
+}
+
 // figureTolerance is the fraction by which the reference may differ from the figure that the board shows for it.
 const figureTolerance = 0.03
 

@@ -11,6 +11,7 @@
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
 //	            and passes all other tests
 //	first       the handout's first test needs only the functions that the handout names before
+//	steps       if the handout has a table with a test for each function: each test passes with the functions up to its row
 //	green       on the reference, the stage's tests pass, and measure the figures that the board shows for it
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows

@@ -51,6 +51,7 @@ var checks = []check{
 	{"starter", false, checkStarter},
 	{"red", true, checkRed},
 	{"first", true, checkFirst},
+	{"steps", true, checkSteps},
 	{"green", true, checkGreen},
 	{"commands", true, checkCommands},
 	{"play", true, checkPlay},

@@ -129,6 +129,11 @@ var breakages = map[string]breakage{
 			`marked "fail"`,
 		},
 	},
+	"a handout with a section of its own": {
+		check: "handout", stage: "1a",
+		edits: []overlay.Edit{{File: addText, Old: "## Tasks\n", New: "## Tasks\n## Riddles\n"}},
+		want:  []string{"put other headings below one of these"},
+	},
 	"a handout that names a removed helper": {
 		check: "handout", stage: "1a",
 		edits: []overlay.Edit{{File: addText, Old: "`a.Add`", New: "`a.Add`, `pad`"}},
@@ -163,6 +168,11 @@ var breakages = map[string]breakage{
 		check: "first", stage: "1b",
 		edits: []overlay.Edit{{File: doubleText, Old: "Write `Double()`", New: "Write it"}},
 		want:  []string{"1b.md:6: no function is named before its first test"},
+	},
+	"a step whose test needs a later function": {
+		check: "steps", stage: "1a",
+		edits: []overlay.Edit{{File: addText, Old: "## Tasks\n", New: "## Tasks\n| `Sub` | `TestAdd` |\n"}},
+		want:  []string{"TestAdd: not implemented", "lacks [Add in kv/a/a.go]"},
 	},
 	"a reference that fails": {
 		check: "green", stage: "1b",

@@ -1,4 +1,4 @@
-// Package stage1a_test grades exercise 1a: the engine on badger, through the contract of kv/engine alone.
+// Package stage1a_test grades exercise 1a: the engine on badger, through its exported functions.
 //
 // The harness calls the engine and records each call. A failure names the rule of the handout and shows the last calls.
 package stage1a_test

@@ -1,4 +1,4 @@
-// Opening the engine. The other files use only the contract of kv/engine.
+// Opening the engine. The other files use only the contract of kv/engine, and the encoding of keys.
 
 package stage1a_test
 

@@ -394,7 +394,7 @@ func TestSnapshotClosesItsIterators(t *testing.T) {
 func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
 	h := open(t, snapshotHoldsEngine)
 	s := h.snapshot()
-	txn := reflect.ValueOf(s.s).Elem().FieldByName("txn").Elem()
+	txn := reflect.ValueOf(s.s).Elem().FieldByName("txn").Elem().FieldByName("raw").Elem()
 	s.close()
 	if !txn.FieldByName("discarded").Bool() {
 		h.fail("the snapshot's transaction is discarded", "it is still open, so badger can never delete old versions")

@@ -1,0 +1,97 @@
+//go:build cgo
+
+// Transactions and cursors: badger without its defects, which doc.go lists. The exercises of stage
+// 1a call only these functions. All keys in this file are encoded keys.
+
+package badger
+
+import (
+	"bytes"
+
+	"github.com/Connor1996/badger"
+
+	"tinykv/kv/engine"
+)
+
+// transaction reads the pairs that were committed before it began, and its own writes. Several
+// goroutines may read from a read-only transaction at the same time.
+type transaction struct{ raw *badger.Txn }
+
+// beginRead begins a read-only transaction.
+func (e *Engine) beginRead() *transaction { return &transaction{e.db.NewTransaction(false)} }
+
+// beginWrite begins a transaction that may write.
+func (e *Engine) beginWrite() *transaction { return &transaction{e.db.NewTransaction(true)} }
+
+// discard ends the transaction. All of its cursors must be closed before, and no method may be
+// called afterwards.
+func (t *transaction) discard() { t.raw.Discard() }
+
+// put sets key to value when the transaction commits. It copies key and value.
+func (t *transaction) put(key, value []byte) error {
+	return t.raw.Set(bytes.Clone(key), encodeValue(key, value))
+}
+
+// delete removes key when the transaction commits. It copies key. A cursor may be open meanwhile.
+func (t *transaction) delete(key []byte) error { return t.raw.Delete(bytes.Clone(key)) }
+
+// get returns a copy of the value of key. The copy is never nil.
+//
+// Errors: engine.ErrNotFound, engine.ErrCorrupt.
+func (t *transaction) get(key []byte) ([]byte, error) {
+	// Badger's Txn.Get takes the version in the newest table that has the key. If that version is
+	// too new for the transaction, Txn.Get finds nothing.
+	c := t.forwardCursor()
+	defer c.close()
+	c.seek(key)
+	if !c.valid() || !bytes.Equal(c.key(), key) {
+		return nil, engine.ErrNotFound
+	}
+	value, err := c.value()
+	if err != nil {
+		return nil, err
+	}
+	return append([]byte{}, value...), nil
+}
+
+// cursor moves over all keys of a transaction, in one direction. It knows no column families and
+// no bounds. Call seek first, and close at the end.
+type cursor struct{ raw *badger.Iterator }
+
+// forwardCursor returns a cursor that moves to greater keys.
+func (t *transaction) forwardCursor() *cursor {
+	// With a StartKey or an EndKey, badger panics if the transaction has written something.
+	return &cursor{t.raw.NewIterator(badger.IteratorOptions{})}
+}
+
+// reverseCursor returns a cursor that moves to smaller keys.
+func (t *transaction) reverseCursor() *cursor {
+	return &cursor{t.raw.NewIterator(badger.IteratorOptions{Reverse: true})}
+}
+
+// seek moves a forward cursor to the first key >= key, and a reverse cursor to the last key <= key.
+func (c *cursor) seek(key []byte) { c.raw.Seek(key) }
+
+// valid reports whether the cursor is on a pair. Only then may next, key and value be called.
+func (c *cursor) valid() bool { return c.raw.Valid() }
+
+// next moves one pair in the direction of the cursor.
+func (c *cursor) next() { c.raw.Next() }
+
+// key returns the current key. The slice is valid until the cursor moves, and must not be modified.
+func (c *cursor) key() []byte { return c.raw.Item().Key() }
+
+// value returns the current value. The slice is valid until the cursor moves, and must not be
+// modified.
+//
+// Error: engine.ErrCorrupt.
+func (c *cursor) value() ([]byte, error) {
+	stored, err := c.raw.Item().Value()
+	if err != nil {
+		return nil, err
+	}
+	return decodeValue(c.key(), stored)
+}
+
+// close releases the cursor.
+func (c *cursor) close() { c.raw.Close() }
