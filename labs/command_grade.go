@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,11 +26,12 @@ import (
 func init() {
 	var f runFlags
 	var words, packs []string
+	var limit time.Duration
 	command := &cobra.Command{
-		Use:   "grade DIR",
+		Use:   "grade SUBMISSION",
 		Short: "Grade a learner's tree with the course's own tests",
-		Long: `Grade a learner's tree with the course's own tests. Only the packages in which learners work are taken from DIR, so edited
-tests and build files have no effect. DIR is not modified.
+		Long: `Grade a learner's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a whole workspace or
+only the changed files. Only the packages in which learners work are taken from it, so edited tests and build files have no effect.
 
 ` + exitStatus + `
 
@@ -61,6 +63,7 @@ prevents, and when you need a container.`,
 			}
 			r, err := gradeTree(cmd.Context(), cmd.OutOrStdout(), gradeJob{
 				course: here.Root, learner: args[0], table: course.Stages(), stages: stages, packs: packs, flags: f,
+				limit: limit,
 			})
 			if err == nil && !r.Passed() {
 				err = errSilent
@@ -71,8 +74,13 @@ prevents, and when you need a container.`,
 	f.add(command)
 	command.Flags().StringSliceVar(&words, "stages", nil, "stages or projects to grade (default all)")
 	command.Flags().StringSliceVar(&packs, "hidden", nil, "directory of a hidden `pack`")
+	command.Flags().DurationVar(&limit, "time-limit", defaultTimeLimit,
+		"end the run after this `time`, and write the results so far; 0: no limit")
 	register(command)
 }
+
+// defaultTimeLimit is enough to compile and grade the whole course on a slow machine.
+const defaultTimeLimit = 30 * time.Minute
 
 // gradeJob describes a grade.
 type gradeJob struct {
@@ -80,6 +88,7 @@ type gradeJob struct {
 	table           []course.Stage // the whole course
 	stages          []course.Stage // to grade
 	packs           []string       // directories of hidden packs
+	limit           time.Duration  // of the whole run; 0: none
 	flags           runFlags
 }
 
@@ -90,17 +99,27 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 			err = job.flags.notGraded(err)
 		}
 	}()
+	if job.limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, job.limit)
+		defer cancel()
+	}
 	dir, err := os.MkdirTemp("", "labs-tree-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	root := filepath.Join(dir, "tree")
-	notices, err := grade.Pristine(job.course, job.learner, root, job.table)
+	stages, hidden, err := addPacks(job)
 	if err != nil {
 		return nil, err
 	}
-	stages, hidden, err := addPacks(job)
+	isHidden := func(stage string) bool { return hidden[stage] != nil }
+	notices, err := grade.Pristine(job.course, job.learner, root, job.table, job.stages)
+	if errors.Is(err, grade.ErrSubmission) {
+		r = grade.Refused(stages, isHidden, err)
+		return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +128,6 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if err != nil {
 		return nil, err
 	}
-	notices = append(notices, grade.Copied(learner, reference, job.stages)...)
 	changes := map[string]overlay.Files{} // the reference's files that complete the learner's code, and the hidden tests
 	for _, s := range stages {
 		changes[s.ID] = hidden[s.ID].Over(starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID)))
@@ -122,9 +140,9 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		Root: root, Stages: stages, Jobs: job.flags.jobs, Untrusted: true, Observe: progress.Observe,
 		Overlay:  func(stage string) overlay.Files { return changes[stage] },
 		Fallback: fallback,
-		Hidden:   func(stage string) bool { return hidden[stage] != nil },
+		Hidden:   isHidden,
 		Replay: func(stage, test string) string {
-			if hidden[stage] != nil {
+			if isHidden(stage) {
 				return ""
 			}
 			return fmt.Sprintf("make project%s RUN=%s", stage, test)
@@ -135,6 +153,10 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 		return nil, err
 	}
 	progress.Finish(r)
+	if r.Interrupted && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		notices = append(notices, fmt.Sprintf("the run reached its time limit of %v, and the tests that did not run "+
+			"earned nothing: raise --time-limit if the machine was slow", job.limit))
+	}
 	r.Notices = append(r.Notices, notices...)
 	return r, cmp.Or(report.Summary(w, r), job.flags.writeReports(r))
 }

@@ -52,6 +52,9 @@ func TestCodeThatControlsTheTestsIsNotBuilt(t *testing.T) {
 		`import _ "flag"`:                 "a/more.go imports flag",
 		"import _ `testing`":              "a/more.go imports testing",
 		`import _ "testing/quick"`:        "a/more.go imports testing/quick",
+		`import _ "uns\x61fe"`:            "a/more.go imports unsafe",
+		`import d "runtime/\u0064ebug"`:   "a/more.go imports runtime/debug",
+		`import _ "plugin"`:               "a/more.go imports plugin",
 		`import "C"`:                      "a/more.go imports C",
 		"//go:linkname f testing.Short\n": "a/more.go has a go:linkname",
 	} {
@@ -91,24 +94,10 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
 	courseTree, learner, graded := cheatTree(t), cheatTree(t), t.TempDir()
 	write(t, courseTree, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/unseen_test.go": hiddenTest})
-	write(t, learner, map[string]string{"0/first.go": "package first\n"})
-	_, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage})
+	write(t, learner, map[string]string{"0/first.go": "package first\n", "proto/mine/mine.go": "package mine\n"})
+	_, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage}, nil)
 	require.NoError(t, err)
 	assert.NoDirExists(t, graded+"/midterm")
 	assert.NoDirExists(t, graded+"/0")
-}
-
-func TestCopyOfTheReferenceIsNoted(t *testing.T) {
-	tree := func(body string) overlay.Files {
-		return overlay.Files{"box/box.go": []byte("package box\n// Get gets.\nfunc Get(n int) int {" + body + "}")}
-	}
-	reference := tree("sum := n + 1; return sum")
-	for body, copied := range map[string]bool{
-		"sum := n + 1; return sum":            true,
-		"\n// mine\nx := n +\n1\nreturn x\n":  true,
-		"return n + 1":                        false,
-		`panic("9a: Get is not implemented")`: false,
-	} {
-		assert.Equal(t, copied, len(grade.Copied(tree(body), reference, []course.Stage{cheatStage})) == 1, body)
-	}
+	assert.NoDirExists(t, graded+"/proto", "code in proto may import unsafe")
 }

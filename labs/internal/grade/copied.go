@@ -5,9 +5,7 @@ package grade
 import (
 	"fmt"
 	"go/ast"
-	"go/parser"
 	"go/token"
-	"slices"
 	"strings"
 
 	"tinykv/labs/course"
@@ -15,23 +13,25 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Copied returns a notice for each stage in which the learner has more than half of the reference's functions, apart from comments, layout and
-// names. Fewer prove little: a short function has only one natural form.
-func Copied(learner, reference overlay.Files, stages []course.Stage) (notices []string) {
+// copied returns a notice for each stage in which the learner has more than half of the reference's
+// functions, apart from comments, layout and names. Fewer prove little: a short function has only
+// one natural form.
+//
+// theirs are all files that a learner may supply, so it doesn't matter in which file a function is.
+// ours are the same files in the course.
+func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notices []string) {
+	inTheirs, inOurs := shapes(theirs), shapes(ours)
 	for _, s := range stages {
 		solution, _ := starter.Solution(reference, s) // if the reference is broken, the grade says so
-		var theirs []string
-		for _, name := range s.Files() {
-			theirs = append(theirs, shapes(string(learner[name]))...)
+		text := "package p\n"
+		for _, d := range solution {
+			text += d.Text + "\n"
 		}
 		equal, all := 0, 0
-		for _, d := range solution {
-			for _, ours := range shapes("package p\n" + d.Text) {
-				all++
-				if slices.Contains(theirs, ours) {
-					equal++
-				}
-			}
+		for shape, n := range shapes(overlay.Files{"solution.go": []byte(text)}) {
+			elsewhere := inOurs[shape] - n // Given functions may have the same shape.
+			equal += min(n, max(inTheirs[shape]-elsewhere, 0))
+			all += n
 		}
 		if 2*equal > all {
 			notices = append(notices, fmt.Sprintf("stage %s equals the reference in %d of its %d functions, apart from comments and names",
@@ -41,18 +41,20 @@ func Copied(learner, reference overlay.Files, stages []course.Stage) (notices []
 	return notices
 }
 
-// shapes returns the shapes of the functions in a file, or nothing if it can't be parsed.
-func shapes(source string) (all []string) {
-	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
-	if err != nil {
-		return nil
+// shapes counts the functions of the files by their shape. A function literal that is not inside a
+// function counts too.
+func shapes(files overlay.Files) map[string]int {
+	counts := map[string]int{}
+	for _, content := range files {
+		ast.Inspect(parse(content), func(node ast.Node) bool {
+			body, isBody := node.(*ast.BlockStmt)
+			if isBody {
+				counts[shape(body)]++
+			}
+			return !isBody
+		})
 	}
-	for _, decl := range file.Decls {
-		if f, ok := decl.(*ast.FuncDecl); ok && f.Body != nil {
-			all = append(all, shape(f.Body))
-		}
-	}
-	return all
+	return counts
 }
 
 // shape returns a syntax tree as text, with a number for each name and without the contents of strings.
@@ -60,6 +62,9 @@ func shape(body ast.Node) string {
 	var b strings.Builder
 	numbers := map[string]int{}
 	ast.Inspect(body, func(n ast.Node) bool {
+		if _, isComment := n.(*ast.CommentGroup); isComment {
+			return false
+		}
 		fmt.Fprintf(&b, "%T ", n)
 		switch n := n.(type) {
 		case *ast.Ident:

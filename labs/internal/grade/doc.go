@@ -9,7 +9,7 @@
 //
 //  1. A test passes only if the guard proves that its function returned and nothing failed, nothing was skipped, and its
 //     process ended with status 0. The guard is a TestMain that the grader compiles into the test binary (guard.go). Neither
-//     printed text, nor os.Exit(0), nor other arguments can replace its proof. Code that imports flag or testing is not built.
+//     printed text, nor os.Exit(0), nor other arguments can replace its proof. Code with a forbidden import is not built (imports.go).
 //  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its stage earns nothing.
 //  3. When Run returns, all processes that it started have ended, and their files are removed. On Linux this includes
 //     processes that left their process group.

@@ -58,7 +58,24 @@ type Report struct {
 	Interrupted bool     // some results are NotRun because the run was interrupted
 	Notices     []string // for an instructor: files of the learner that were not used, unusual imports
 	Duration    time.Duration
+	Refusal     string // what is wrong with the submission as a whole: see Refused
 	NotGraded   string // why there is no grade, from an error of Run; then nothing else is set
+}
+
+// Refused returns the report of a submission that can't be graded. No test earns points.
+func Refused(stages []course.Stage, hidden func(stage string) bool, why error) *Report {
+	report := &Report{Refusal: why.Error()}
+	for _, s := range stages {
+		result := StageResult{Stage: s, Hidden: hidden(s.ID)}
+		for _, t := range s.Tests {
+			result.Tests = append(result.Tests, TestResult{
+				Stage: s.ID, Test: t.Name, MaxPoints: t.Points, Outcome: NotBuilt, Message: report.Refusal,
+			})
+		}
+		report.Stages = append(report.Stages, result)
+	}
+	report.Notices = []string{report.Refusal}
+	return report
 }
 
 // Points returns the sum of the points of the stage's tests.

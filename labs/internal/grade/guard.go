@@ -12,14 +12,9 @@ package grade
 import (
 	"crypto/rand"
 	"fmt"
-	"maps"
-	"os"
 	"path"
-	"path/filepath"
-	"slices"
 	"strings"
 
-	"tinykv/labs/course"
 	"tinykv/labs/internal/overlay"
 )
 
@@ -98,32 +93,4 @@ func guardFiles(module, dir, pkg string) overlay.Files {
 // guardInput returns the standard input of the process whose output t parses.
 func guardInput(t *transcript, args []string) string {
 	return strings.Join(append([]string{t.nonce, t.passWord, t.test}, args...), "\x00")
-}
-
-// forbiddenImports maps packages that the code under test must not import to the reason.
-var forbiddenImports = map[string]string{
-	"flag":    "flags choose the tests and their seeds",
-	"testing": "it controls the tests",
-	"C":       "the C compiler can read any file",
-}
-
-// forbiddenCode returns a message if the packages of the stages, or packages of the module that they import, could change what the tests
-// do. Otherwise it returns "".
-func forbiddenCode(root string, stages []course.Stage) string {
-	dirs := slices.Sorted(maps.Keys(stageDirs(stages)))
-	_, files, _ := reachable(root, dirs, "") // the compiler reports what can't be read
-	for _, name := range files {
-		file := filepath.Join(root, filepath.FromSlash(name))
-		for _, imported := range imports(file) {
-			first, _, _ := strings.Cut(imported, "/")
-			if why := forbiddenImports[first]; why != "" {
-				return fmt.Sprintf("%s imports %s, which the code under test must not use, directly or through other packages: %s",
-					name, imported, why)
-			}
-		}
-		if content, _ := os.ReadFile(file); strings.Contains(string(content), "//go:linkname") {
-			return name + " has a go:linkname directive, which the code under test must not use: it reaches into the tests"
-		}
-	}
-	return ""
 }

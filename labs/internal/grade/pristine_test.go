@@ -80,7 +80,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	written = strings.Replace(written, "import (", "import (\n\t\"example.com/tiny/mine\"", 1)
 	write(t, learner, map[string]string{
 		"box/box.go":              written,
-		"box/door.go":             "package box\n\nimport _ \"unsafe\"\n",
+		"box/door.go":             "package box\n\nimport _ \"os\"\n",
 		"box/huge.go":             "package box\n//" + strings.Repeat("x", 2<<20),
 		"box/box_test.go":         "package box\n\nfunc init() { panic(1) }\n",
 		"mine/mine.go":            "package mine\n\nfunc Keep(int) {}\n",
@@ -101,7 +101,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	before, err := overlay.Read(learner)
 	require.NoError(t, err)
 
-	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage9a})
+	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage9a}, nil)
 	require.NoError(t, err)
 	pack := t.TempDir()
 	write(t, pack, map[string]string{grade.PackFile: packToml, "unseen_test.go": hiddenTest})
@@ -135,7 +135,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	for _, want := range []string{
 		"box/passwd.go (a symbolic link, ", "mine/everything (a symbolic link, ", "parcel (a symbolic link, ",
 		"lost (a symbolic link, ", "box/huge.go (larger than 1024 KiB)", "go.mod", "labs/tests/9a/box_test.go",
-		"labs/internal/grade/evil.go", "box/door.go imports unsafe",
+		"labs/internal/grade/evil.go", "box/door.go imports os",
 	} {
 		assert.Contains(t, all, want)
 	}
@@ -143,15 +143,6 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	for _, link := range []string{"parcel", "mine/everything", "lost"} {
 		_, err := os.Lstat(filepath.Join(graded, link))
 		assert.Error(t, err, "%s is in the tree that is graded", link)
-	}
-}
-
-func TestPristineRejectsOtherDirectories(t *testing.T) {
-	courseTree := t.TempDir()
-	layOut(t, courseTree)
-	for name, dir := range map[string]string{"empty": t.TempDir(), "missing": filepath.Join(t.TempDir(), "no")} {
-		_, err := grade.Pristine(courseTree, dir, t.TempDir(), []course.Stage{stage9a})
-		assert.Error(t, err, "%s directory, no error", name)
 	}
 }
 

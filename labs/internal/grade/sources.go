@@ -14,7 +14,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -67,15 +66,13 @@ func reachable(root string, queue []string, testDir string) (dirs, files []strin
 
 // imports returns the paths that a file imports, as far as it can be parsed.
 func imports(file string) []string {
-	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
-	if parsed == nil || err != nil && len(parsed.Imports) == 0 {
+	parsed, _ := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
+	if parsed == nil {
 		return nil
 	}
 	var all []string
 	for _, spec := range parsed.Imports {
-		if p, err := strconv.Unquote(spec.Path.Value); err == nil {
-			all = append(all, p)
-		}
+		all = append(all, importPath(spec))
 	}
 	return all
 }

@@ -38,7 +38,7 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 		Functions: []course.Function{{File: "box/box.go", Name: "Get"}},
 		Tests:     []course.Test{{Name: "TestBox", Points: 5, TimeoutSeconds: 60}}}
 
-	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage})
+	notices, err := grade.Pristine(courseTree, learner, graded, []course.Stage{stage}, nil)
 	require.NoError(t, err)
 	got, err := os.ReadFile(filepath.Join(graded, "labs/tests/check/check.go"))
 	require.NoError(t, err)

@@ -34,7 +34,8 @@ type gradescopeTest struct {
 }
 
 // Gradescope writes the report as results.json for Gradescope's autograder (gradescope.schema.json). Tests of hidden
-// packs have the visibility "hidden", and no other text mentions them. Without a grade it writes nothing: Gradescope
+// packs have the visibility "hidden", and no other text mentions them. The notices are one more hidden
+// test, without points. Without a grade it writes nothing: Gradescope
 // treats an empty file as a failure of the autograder, not as 0 points.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
@@ -53,6 +54,13 @@ func Gradescope(w io.Writer, r *grade.Report) error {
 				Tags: []string{s.Stage.ID, string(t.Outcome)},
 			})
 		}
+	}
+	if len(r.Notices) > 0 {
+		out.Tests = append(out.Tests, gradescopeTest{
+			Name: "Notes for the instructor", NameFormat: "text", Number: fmt.Sprintf("%d.1", len(r.Stages)+1),
+			Status: "passed", Output: strings.Join(r.Notices, "\n"), OutputFormat: "text", Visibility: "hidden",
+			Tags: []string{"notes"},
+		})
 	}
 	return encode(w, out)
 }
@@ -74,8 +82,11 @@ func gradescopeVisibility(s grade.StageResult) string {
 // gradescopeOutput returns the text above the tests. It has no notices, which are for instructors.
 func gradescopeOutput(r *grade.Report) string {
 	var b strings.Builder
+	if r.Refusal != "" {
+		fmt.Fprintf(&b, "No test could run: %s.\n", r.Refusal)
+	}
 	if r.Interrupted {
-		b.WriteString("The run was interrupted; tests that did not run earned nothing.\n")
+		b.WriteString("The run was interrupted, or reached its time limit; tests that did not run earned nothing.\n")
 	}
 	for _, s := range r.Stages {
 		if s.BuildError != "" && !s.Hidden {

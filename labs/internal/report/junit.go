@@ -6,6 +6,7 @@ import (
 	"encoding/xml"
 	"io"
 	"strconv"
+	"strings"
 
 	"tinykv/labs/internal/grade"
 )
@@ -29,6 +30,7 @@ type junitSuite struct {
 	Time       string          `xml:"time,attr"`
 	Properties []junitProperty `xml:"properties>property"`
 	Cases      []junitCase     `xml:"testcase"`
+	Output     string          `xml:"system-out,omitempty"`
 }
 
 type junitProperty struct {
@@ -56,6 +58,7 @@ type junitProblem struct {
 // JUnit writes the report as JUnit's XML: a suite for each stage, a case for each test, with the properties points and
 // max_points. A test that failed, is not implemented or timed out is a failure; one that crashed, never began or was
 // not built is an error; one that was not run is skipped. Without a grade there is one case, which is an error.
+// The notices are the properties and the output of a last suite, "notes", which has no cases.
 func JUnit(w io.Writer, r *grade.Report) error {
 	out := junitSuites{Time: junitSeconds(seconds(r.Duration))}
 	if r.NotGraded != "" {
@@ -98,6 +101,13 @@ func JUnit(w io.Writer, r *grade.Report) error {
 		out.Errors += suite.Errors
 		out.Skipped += suite.Skipped
 		out.Suites = append(out.Suites, suite)
+	}
+	if len(r.Notices) > 0 {
+		notes := junitSuite{Name: "notes", Time: junitSeconds(0), Output: strings.Join(r.Notices, "\n")}
+		for _, notice := range r.Notices {
+			notes.Properties = append(notes.Properties, junitProperty{"note", notice})
+		}
+		out.Suites = append(out.Suites, notes)
 	}
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err

@@ -145,7 +145,7 @@ var junitNames = map[string]struct {
 	"failure":    {[]string{"testcase"}, []string{"message", "type"}},
 	"error":      {[]string{"testcase"}, []string{"message", "type"}},
 	"skipped":    {[]string{"testcase"}, []string{"message"}},
-	"system-out": {[]string{"testcase"}, nil},
+	"system-out": {[]string{"testcase", "testsuite"}, nil},
 }
 
 // checkJUnitNames checks that the document has no other elements and attributes.
@@ -305,7 +305,7 @@ func TestGradescopeHidesHiddenPacks(t *testing.T) {
 	decode(t, text(t, report.Gradescope, r), &scope)
 	for _, test := range scope.Tests {
 		want := "visible"
-		if strings.HasPrefix(test.Name, "midterm/") {
+		if strings.HasPrefix(test.Name, "midterm/") || test.Name == "Notes for the instructor" {
 			want = "hidden"
 		}
 		assert.Equal(t, want, test.Visibility, test.Name)

@@ -1,0 +1,238 @@
+// A submission: the directory or zip file that a learner hands in. It may be malicious.
+
+package grade
+
+import (
+	"archive/zip"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"tinykv/labs/internal/overlay"
+)
+
+// Limits of a submission. Larger files are ignored with a notice.
+const (
+	maxFileBytes = 1 << 20  // of a Go file
+	maxTreeBytes = 32 << 20 // of all Go files together
+	maxEntries   = 50_000   // files and directories
+	maxDepth     = 20       // nested directories
+)
+
+// ErrSubmission means that the learner has handed in something that can't be graded. Unlike a
+// fault of the machine, it costs the points.
+var ErrSubmission = errors.New("hand in your workspace or the Go files that you changed, in their folders, " +
+	"as a directory or a zip file")
+
+var errTooLarge = errors.New("too large")
+
+// readSubmission reads the Go files and build files of a directory or a zip file.
+func readSubmission(name string) (files overlay.Files, notices []string, err error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the submission: %w", err)
+	}
+	if info.IsDir() {
+		root, err := os.OpenRoot(name)
+		if err != nil {
+			return nil, nil, fmt.Errorf("read the submission: %w", err)
+		}
+		defer root.Close()
+		return readTree(root.FS())
+	}
+	archive, err := zip.OpenReader(name)
+	if _, ours := errors.AsType[*fs.PathError](err); ours {
+		return nil, nil, fmt.Errorf("read the submission: %w", err)
+	} else if err != nil {
+		return nil, nil, fmt.Errorf("the submission can't be unpacked (%v): %w", err, ErrSubmission)
+	}
+	defer archive.Close()
+	return readTree(archive)
+}
+
+// readTree reads the Go files and build files of a tree. It follows no symbolic link.
+func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
+	files = overlay.Files{}
+	var ignored []string
+	total, entries := 0, 0
+	err = fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
+		if entries++; entries > maxEntries {
+			return errTooLarge
+		}
+		switch {
+		case err != nil:
+			ignored = append(ignored, p+" (can't be read)")
+			return nil
+		case p == ".":
+			return nil
+		case d.IsDir():
+			if skippedByGo(d.Name()) || strings.Count(p, "/") >= maxDepth {
+				return fs.SkipDir
+			}
+			return nil
+		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
+			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the files themselves there)")
+			return nil
+		case skippedByGo(d.Name()) || path.Ext(p) != ".go" && d.Name() != "go.mod" && d.Name() != "go.sum":
+			return nil
+		}
+		content, problem := readSmall(tree, p, d)
+		if problem != "" {
+			ignored = append(ignored, p+" ("+problem+")")
+			return nil
+		}
+		if total += len(content); total > maxTreeBytes {
+			return errTooLarge
+		}
+		files[p] = content
+		return nil
+	})
+	if err != nil {
+		return nil, nil, fmt.Errorf("the submission has more than %d files or %d MiB of Go code: %w",
+			maxEntries, maxTreeBytes>>20, ErrSubmission)
+	}
+	return files, notice("ignored", ignored), nil
+}
+
+// skippedByGo reports whether the go command looks for no package in a file or directory.
+func skippedByGo(name string) bool {
+	return name[0] == '.' || name[0] == '_' || name == "testdata" || name == "vendor"
+}
+
+// mayBeDir reports whether a symbolic link points to a directory or out of the tree.
+func mayBeDir(tree fs.FS, link string) bool {
+	info, err := fs.Stat(tree, link)
+	return err != nil || info.IsDir()
+}
+
+// readSmall reads a regular file of limited size. problem explains why it could not.
+func readSmall(tree fs.FS, p string, d fs.DirEntry) (content []byte, problem string) {
+	if !d.Type().IsRegular() {
+		return nil, "not a regular file"
+	}
+	if info, err := d.Info(); err != nil || info.Size() < 0 || info.Size() > maxFileBytes {
+		return nil, fmt.Sprintf("larger than %d KiB", maxFileBytes>>10)
+	}
+	content, err := fs.ReadFile(tree, p)
+	if err != nil {
+		return nil, "can't be read"
+	}
+	return append([]byte{}, content...), ""
+}
+
+// locate returns the submitted files under the paths that they have in the course. dirs are the
+// directories of the stages' packages.
+//
+// The workspace may be in any folder of the submission. If no folder has the layout of a
+// workspace, each file goes to the package that its package clause names.
+func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.Files, error) {
+	located := overlay.Files{}
+	if top, ok := topFolder(submitted, dirs); ok {
+		for p, content := range submitted {
+			if inside, ok := strings.CutPrefix(p, top); ok {
+				located[inside] = content
+			}
+		}
+		dropNestedModules(located)
+		return located, nil
+	}
+	packages := map[string]overlay.Files{} // by the name in the package clause
+	for p, content := range submitted {
+		if name := parse(content).Name.Name; isSource(p) {
+			packages[name] = overlay.Files{p: content}.Over(packages[name])
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(packages)) {
+		files := packages[name]
+		dir, ok := packageDir(name, files, course, dirs)
+		if !ok {
+			return nil, fmt.Errorf("it isn't clear to which package of the course %s belongs: %w",
+				files.Paths()[0], ErrSubmission)
+		}
+		for _, p := range files.Paths() {
+			located[path.Join(dir, path.Base(p))] = files[p]
+		}
+	}
+	if len(located) == 0 {
+		return nil, fmt.Errorf("the submission has no Go files: %w", ErrSubmission)
+	}
+	return located, nil
+}
+
+// topFolder returns the prefix, "" or "alice/", below which most files are in one of dirs. Of equal
+// prefixes it returns the first in the order of strings, so a folder comes before its subfolders.
+func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) {
+	counts := map[string]int{}
+	for p := range files {
+		for dir := range dirs {
+			if prefix, found := strings.CutSuffix("/"+path.Dir(p), "/"+dir); found && isSource(p) {
+				counts[strings.TrimPrefix(prefix+"/", "/")]++
+			}
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(counts)) {
+		if counts[prefix] > counts[top] {
+			top = prefix
+		}
+	}
+	return top, len(counts) > 0
+}
+
+// dropNestedModules removes the directories that have a go.mod of their own.
+func dropNestedModules(files overlay.Files) {
+	for _, p := range files.Paths() {
+		if module := path.Dir(p); path.Base(p) == "go.mod" && module != "." {
+			maps.DeleteFunc(files, func(q string, _ []byte) bool { return within(q, module) })
+		}
+	}
+}
+
+// packageDir returns the one of dirs to which files of the named package belong. If several have
+// the name, it is the one in which the course declares most of the names that the files declare.
+func packageDir(name string, files, course overlay.Files, dirs map[string]bool) (best string, ok bool) {
+	theirs := namesIn(files)
+	most := -1
+	for dir := range dirs {
+		if path.Base(dir) != name {
+			continue
+		}
+		shared := 0
+		for declared := range namesIn(course.Dir(dir)) {
+			if theirs[declared] {
+				shared++
+			}
+		}
+		if shared == most {
+			ok = false
+		} else if shared > most {
+			best, most, ok = dir, shared, true
+		}
+	}
+	return best, ok
+}
+
+// namesIn returns the names that the files of a package declare, without those of its tests.
+func namesIn(files overlay.Files) map[string]bool {
+	names := map[string]bool{}
+	for p, content := range files {
+		if !isSource(p) {
+			continue
+		}
+		for _, decl := range parse(content).Decls {
+			for _, name := range declaredNames(decl) {
+				names[name] = true
+			}
+		}
+	}
+	delete(names, "_")
+	delete(names, "init")
+	return names
+}
+
+// isSource reports whether a file is Go code, and no test.
+func isSource(p string) bool { return path.Ext(p) == ".go" && !strings.HasSuffix(p, "_test.go") }

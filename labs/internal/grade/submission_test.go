@@ -1,0 +1,193 @@
+// What Pristine makes of submissions of many forms, and what it notes about them.
+
+package grade_test
+
+import (
+	"archive/zip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/overlay"
+)
+
+const (
+	referenceGet = "package box\n\n// Get gets.\nfunc Get(n int) int { sum := n + 1; return sum }\n"
+	ownGet       = "package box\n\nfunc Get(n int) int { return n + 1 }\n"
+	givenFile    = "package box\n\nimport \"os\"\n\nfunc pid() int { return os.Getpid() }\n"
+)
+
+// smallCourse has two packages of the same name, as raft and labs/textbook/raft are.
+var smallCourse = map[string]string{
+	"go.mod":                   "module tiny\n",
+	"kv/box/get.go":            referenceGet,
+	"kv/box/put.go":            "package box\n\n// Put puts.\nfunc Put() { println(\"secret\", 1) }\n",
+	"kv/box/given.go":          givenFile,
+	"labs/textbook/box/get.go": "package box\n\n// New makes.\nfunc New() { println(\"secret\", 2) }\n",
+}
+
+var smallTable = []course.Stage{
+	{ID: "1a", Functions: []course.Function{{File: "kv/box/get.go", Name: "Get"}}},
+	{ID: "1b", Functions: []course.Function{{File: "kv/box/put.go", Name: "Put"}}},
+	{ID: "6a", Functions: []course.Function{{File: "labs/textbook/box/get.go", Name: "New"}}},
+}
+
+func asDirectory(t *testing.T, files map[string]string) string {
+	dir := t.TempDir()
+	write(t, dir, files)
+	return dir
+}
+
+func asZip(t *testing.T, files map[string]string) string {
+	file, err := os.Create(filepath.Join(t.TempDir(), "alice.zip"))
+	require.NoError(t, err)
+	defer file.Close()
+	archive := zip.NewWriter(file)
+	for name, content := range files {
+		w, err := archive.Create(name)
+		require.NoError(t, err)
+		_, err = w.Write([]byte(content))
+		require.NoError(t, err)
+	}
+	require.NoError(t, archive.Close())
+	return file.Name()
+}
+
+// assemble returns the tree that would be graded for a submission, and the notices.
+func assemble(t *testing.T, submission string) (overlay.Files, string) {
+	t.Helper()
+	dst := t.TempDir()
+	notices, err := grade.Pristine(asDirectory(t, smallCourse), submission, dst, smallTable, smallTable)
+	require.NoError(t, err)
+	tree, err := overlay.Read(dst)
+	require.NoError(t, err)
+	return tree, strings.Join(notices, "\n")
+}
+
+func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
+	want, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/get.go": ownGet}))
+	require.Equal(t, ownGet, string(want["kv/box/get.go"]))
+	for name, files := range map[string]map[string]string{
+		"a workspace":     {"go.mod": "module tiny\n", "kv/box/get.go": ownGet, "kv/box/given.go": givenFile},
+		"a top folder":    {"alice/go.mod": "module tiny\n", "alice/kv/box/get.go": ownGet},
+		"two top folders": {"hw/alice/kv/box/get.go": ownGet, "__MACOSX/hw/alice/kv/box/._get.go": "\x00"},
+		"a nested copy":   {"kv/box/get.go": ownGet, "old/go.mod": "module tiny\n", "old/kv/box/get.go": "package box\n"},
+		"a package":       {"box/get.go": ownGet},
+		"a file":          {"get.go": ownGet},
+	} {
+		for _, submission := range []string{asDirectory(t, files), asZip(t, files)} {
+			got, notices := assemble(t, submission)
+			assert.Empty(t, got.Changes(want).Paths(), name)
+			assert.Empty(t, notices, name)
+		}
+	}
+}
+
+func TestFilesThatAreLeftOutComeFromTheStarter(t *testing.T) {
+	tree, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/get.go": ownGet}))
+	assert.Equal(t, givenFile, string(tree["kv/box/given.go"]))
+	for _, file := range []string{"kv/box/put.go", "labs/textbook/box/get.go"} {
+		assert.Contains(t, string(tree[file]), "is not implemented", file)
+		assert.NotContains(t, string(tree[file]), "secret", file)
+	}
+}
+
+func TestRenamedFileReplacesTheStarters(t *testing.T) {
+	tree, _ := assemble(t, asDirectory(t, map[string]string{"kv/box/mine.go": ownGet}))
+	assert.Equal(t, []string{"given.go", "mine.go", "put.go"}, tree.Dir("kv/box").Paths())
+}
+
+func TestProject6MayHavePackagesOfItsOwn(t *testing.T) {
+	files := map[string]string{
+		"labs/textbook/box/get.go":     "package box\n\nimport \"tiny/labs/textbook/box/log\"\n\nvar New = log.New\n",
+		"labs/textbook/box/log/log.go": "package log\n\nfunc New() {}\n",
+		"labs/textbook/codec/codec.go": "package codec\n",
+	}
+	tree, notices := assemble(t, asDirectory(t, files))
+	for name, content := range files {
+		assert.Equal(t, content, string(tree[name]))
+	}
+	assert.Empty(t, notices)
+}
+
+func TestUselessSubmissionIsTheLearnersFault(t *testing.T) {
+	notZip := filepath.Join(asDirectory(t, map[string]string{"a.zip": "text"}), "a.zip")
+	for name, submission := range map[string]string{
+		"empty":             t.TempDir(),
+		"no zip":            notZip,
+		"a foreign package": asZip(t, map[string]string{"main.go": "package main\n"}),
+		"either package":    asZip(t, map[string]string{"more.go": "package box\n"}),
+	} {
+		_, err := grade.Pristine(asDirectory(t, smallCourse), submission, t.TempDir(), smallTable, nil)
+		assert.ErrorIs(t, err, grade.ErrSubmission, name)
+	}
+}
+
+func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {
+	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"), t.TempDir(), smallTable, nil)
+	assert.ErrorIs(t, err, os.ErrNotExist)
+	assert.NotErrorIs(t, err, grade.ErrSubmission)
+}
+
+func TestUnusualCodeIsNotedInEverySpelling(t *testing.T) {
+	for code, want := range map[string]string{
+		`import "o\x73"; var exit = os.Exit`:       "uses os.Exit",
+		"import fmt `os`; var exit = fmt.Exit":     "uses os.Exit",
+		`import . "\u0073yscall"`:                  "imports syscall",
+		`import _ "net/http/pprof"`:                "imports net/http/pprof",
+		`import _ "github.com/modern-go/reflect2"`: "imports github.com/modern-go/reflect2",
+		`import _ "tiny/labs/textbook/box"`:        "imports tiny/labs/textbook/box",
+		"func /**/ init () {}":                     "has an init function",
+		"var x = func() int { return 1 }()":        "runs its own code to initialize x",
+		"var x = pid()":                            "runs its own code to initialize x",
+		"//go:embed\tget.go\nvar text string":      "has a go:embed directive",
+	} {
+		_, notices := assemble(t, asDirectory(t, map[string]string{"kv/box/more.go": "package box\n" + code}))
+		assert.Contains(t, notices, "kv/box/more.go "+want, code)
+	}
+}
+
+func TestOrdinaryCodeIsNotNoted(t *testing.T) {
+	_, notices := assemble(t, asDirectory(t, map[string]string{
+		"kv/box/given.go":   givenFile + "// A comment.\n",
+		"kv/box/my_test.go": "package box\n",
+		"kv/box/more.go":    "package box\nimport \"errors\"\nvar err, text = errors.New(`func init() //go:embed`), make([]byte, 1)\n",
+	}))
+	assert.Empty(t, notices)
+}
+
+func TestNewUseOfAGivenImportIsNoted(t *testing.T) {
+	_, notices := assemble(t, asDirectory(t, map[string]string{"kv/box/given.go": givenFile + "var read = os.ReadFile\n"}))
+	assert.Equal(t, "check before you trust the grade: kv/box/given.go uses os.ReadFile", notices)
+}
+
+func TestManyNotesHideNone(t *testing.T) {
+	files := map[string]string{}
+	for _, letter := range "abcdefghijklmnopqrstuvwxyz" {
+		files["kv/box/"+string(letter)+".go"] = "package box\nfunc init() {}\n"
+	}
+	_, notices := assemble(t, asDirectory(t, files))
+	for name := range files {
+		assert.Contains(t, notices, name)
+	}
+}
+
+func TestCopyOfTheReferenceIsNoted(t *testing.T) {
+	const renamed = "(m int) int {\n// mine\nx := m +\n1\nreturn x\n}"
+	for name, files := range map[string]map[string]string{
+		"as it is":           {"kv/box/get.go": referenceGet},
+		"with other names":   {"kv/box/get.go": "package box\nfunc Get" + renamed},
+		"in another file":    {"kv/box/mine.go": referenceGet},
+		"as a literal":       {"kv/box/get.go": "package box\nvar Get = func" + renamed},
+		"in another package": {"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\nfunc Get" + renamed},
+	} {
+		_, notices := assemble(t, asDirectory(t, files))
+		assert.Equal(t, "stage 1a equals the reference in 1 of its 1 functions, apart from comments and names", notices, name)
+	}
+}
