@@ -64,6 +64,14 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 		row := findAll(t, fmt.Sprintf(`(?m)^\| \[%d\. .* \| (\S+) \|$`, project), readme)[0]
 		assert.Equal(t, fmt.Sprintf("%d–%d", sum[0], sum[1]), row[1], "the hours of project %d", project)
 	}
+	var whole [2]int
+	for project := 1; project <= 4; project++ {
+		whole = [2]int{whole[0] + hours[project][0], whole[1] + hours[project][1]}
+	}
+	for _, way := range [][2]int{whole, hours[6]} {
+		assert.Contains(t, readFile(t, "labs/handouts/README.md"), fmt.Sprintf("| %d–%d |", way[0], way[1]))
+	}
+	assert.Contains(t, readme, fmt.Sprintf("in %d to %d hours", hours[6][0], hours[6][1]))
 	assert.Equal(t, fmt.Sprint(len(course.Stages())), findAll(t, `(\d+) stages`, readme)[0][1], "the number of stages")
 }
 

@@ -46,8 +46,8 @@ network later.`,
 			logf("\n%s\n", strings.Join(report.Wrap(ready, report.Columns(out)), "\n"))
 			steps := [][2]string{
 				{"cd " + dir, "all commands work from there"},
-				{"make project" + first.ID, "shows your points, and what is left to do"},
 				{"make read STAGE=" + first.ID, first.Handout + " without its answers: begin here"},
+				{"make project" + first.ID, "shows your points, and what is left to do"},
 			}
 			wide := 0
 			for _, step := range steps {

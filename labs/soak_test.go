@@ -132,7 +132,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 
 	out.Reset()
 	require.NoError(t, listRuns(&out, here.Root))
-	assert.Contains(t, out.String(), "labs replay "+file+"\n")
+	assert.Contains(t, out.String(), "make replay FILE="+file+"\n")
 	assert.NotContains(t, out.String(), ".html")
 
 	// After the code is corrected, the replay passes.

@@ -16,6 +16,7 @@ import (
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/overlay"
 	"tinykv/labs/internal/starter"
+	"tinykv/labs/internal/workspace"
 	"tinykv/labs/internal/xref"
 )
 
@@ -167,6 +168,7 @@ func (p *prover) starterNames() (*nameTable, error) {
 		return nil, err
 	}
 	tree := stubs.Over(p.Reference)
+	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !workspace.IsHandedOut(file) })
 	p.names = &nameTable{Declarations: xref.DeclarationsOf(tree), tree: tree, absent: map[string]bool{}}
 	dirs := map[string]bool{}
 	for _, s := range p.Table {

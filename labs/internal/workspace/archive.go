@@ -113,20 +113,6 @@ func unpack(file string) (overlay.Files, error) {
 	return files, nil
 }
 
-// IsHandedOut reports whether a workspace gets the file. Mutants, variants and the tests of labs itself contain solutions, so
-// they are left out. So is what belongs to the clone's README and to contributors.
-func IsHandedOut(name string) bool {
-	for _, prefix := range []string{"labs/bugs/", "labs/mutants/", "labs/variants/", ".ci/", ".github/", "README.", "readme_", "makefile_", "CONTRIBUTING."} {
-		if strings.HasPrefix(name, prefix) {
-			return false
-		}
-	}
-	if strings.HasPrefix(name, "labs/") && !strings.HasPrefix(name, "labs/tests/") {
-		return !strings.HasSuffix(name, "_test.go") && !strings.Contains(path.Dir(name)+"/", "/testdata/")
-	}
-	return true
-}
-
 // inside reports whether p is dir or below it once symbolic links are resolved. p need not exist.
 func inside(p, dir string) bool {
 	rel, err := filepath.Rel(resolved(dir), resolved(p))

@@ -52,6 +52,7 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 			return nil, err
 		}
 	}
+	removeDeadLinks(files)
 	return files, nil
 }
 

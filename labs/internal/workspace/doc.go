@@ -25,6 +25,8 @@
 //	reference, err := tree.Reference()    // from the archive, or the files that git tracks
 //	changes, err := tree.Overlay("2ab")   // what is compiled in place of the learner's files when 2ab is tested
 //
+// A workspace has no tests but the graded ones, and no commands for authors (handed_out.go).
+//
 // The reference is what git tracks. Without git, it is all source files. Nested modules (benchmarks, the interop tests)
 // are left out, except for the files that build TiDB. Only "make sql" downloads that.
 package workspace
