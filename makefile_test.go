@@ -95,7 +95,7 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 			continue
 		}
 		source := readFile(t, file)
-		if !labsCommand.MatchString(source) {
+		if !strings.Contains(source, "labs ") {
 			continue
 		}
 		syntax, err := parser.ParseFile(token.NewFileSet(), file, source, parser.SkipObjectResolution)

@@ -162,7 +162,7 @@ func directives(file *ast.File) (found []string) {
 	return found
 }
 
-// declaredNames returns the names that a declaration introduces. A method is "Type.Method".
+// declaredNames returns the names that a declaration introduces. A method has its type in front.
 func declaredNames(decl ast.Decl) (names []string) {
 	switch decl := decl.(type) {
 	case *ast.FuncDecl:
