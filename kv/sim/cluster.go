@@ -3,9 +3,7 @@
 package sim
 
 import (
-	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"time"
 
 	"tinykv/kv/client/percolator"
@@ -129,11 +127,7 @@ func (c *Cluster) run() Result {
 func (c *Cluster) catch(run func()) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
-			f, ok := p.(rafttest.Failure)
-			if !ok {
-				f = rafttest.Failure{Invariant: "panic", Text: fmt.Sprintf("%v\n%s", p, debug.Stack())}
-			}
-			res = c.result(f)
+			res = c.result(rafttest.Recovered(p))
 		}
 	}()
 	defer c.stopTransactors()

@@ -68,6 +68,7 @@
 //	address               messages go to other stores of the cluster, and concern regions that exist
 //	stop                  a store only stops when it is asked to, or when a disk fails
 //	restart               a store with intact disks starts
+//	flood                 no request repeats without end (rafttest.Flood)
 //	liveness              after the faults a quorum makes progress within a time limit
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave no log
 //

@@ -13,10 +13,13 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
 	"tinykv/raft"
+	"tinykv/raft/rafttest"
 )
 
 // network decides what happens to the n-th message of a link independently of all other links.
 type network struct {
+	flood rafttest.Flood
+
 	c      *Cluster
 	stores int
 	links  []link // from*stores+to, both starting at 0
@@ -67,6 +70,9 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	c.counts.Entries += len(m.Raft.Entries)
 	if c.opts.LogEvents {
 		c.logf(p, "sends %s", c.describeMessage(m))
+	}
+	if w.flood.Count(int64(c.now/tick), m.RegionID, &m.Raft) {
+		panic(w.flood.Failure(c.describeMessage(m)))
 	}
 	target := c.process(m.To.StoreID)
 	if target == nil || target == p {

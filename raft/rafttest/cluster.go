@@ -3,7 +3,6 @@ package rafttest
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -78,6 +77,7 @@ type Cluster struct {
 	q     queue
 	nodes []*node
 	net   network
+	flood Flood
 	checker
 	recorder
 
@@ -123,11 +123,7 @@ func Run(seed uint64, opts Options) (res Result) {
 func (c *Cluster) guard(run func()) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
-			f, ok := p.(Failure)
-			if !ok {
-				f = Failure{Invariant: "panic", Text: fmt.Sprintf("%v\n%s", p, debug.Stack())}
-			}
-			res = c.result(f)
+			res = c.result(Recovered(p))
 		}
 	}()
 	run()

@@ -24,6 +24,7 @@
 //	durable-quorum        committed entries are durable on a majority (while the configuration is fixed)
 //	linearizable-read     a read sees every write that was acknowledged, or read, before it began (§8)
 //	liveness              after the faults, clients make progress within a bounded number of ticks
+//	flood, rest           no request repeats without end (Flood), and a node without input becomes idle
 //
 // # Traces
 //

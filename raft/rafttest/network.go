@@ -84,6 +84,9 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 	if c.opts.Trace {
 		c.logNode(n, "sends "+FormatMessage(msg))
 	}
+	if c.flood.Count(c.now/tickMicros, 0, msg) {
+		panic(c.flood.Failure(FormatMessage(msg)))
+	}
 	if c.recording || c.replaying {
 		c.inTransit = append(c.inTransit, msg)
 	}

@@ -30,6 +30,9 @@ type node struct {
 
 	tickedAt    int64 // in a replay: the time of the last tick, or of the start
 	loggedState string
+
+	readyAt int64 // the time of the last Ready
+	readies int   // how many Readies had that time
 }
 
 // pendingWrite is a Ready whose write isn't finished.
@@ -107,6 +110,7 @@ func (n *node) mayCrash() bool {
 // pump processes the node's Readies. It is called after every input.
 func (n *node) pump() {
 	for n.rn != nil && !n.outstanding && n.rn.HasReady() {
+		n.countReady()
 		n.c.checkNode(n)
 		rd, err := n.rn.Ready()
 		if err != nil {
@@ -124,6 +128,17 @@ func (n *node) pump() {
 			return
 		}
 		n.beginReady(rd)
+	}
+}
+
+// countReady detects a node that is never idle. A Ready takes no time, so time would stand still.
+func (n *node) countReady() {
+	const limit = 3 * floodLimit // a message that repeats is found first, and tells more
+	if n.readyAt != n.c.now {
+		n.readyAt, n.readies = n.c.now, 0
+	}
+	if n.readies++; n.readies > limit {
+		n.c.fail("rest", "node %d is never idle: it has more than %d Readies at one time", n.id, limit)
 	}
 }
 

@@ -10,7 +10,7 @@ type Scenario struct {
 	Name      string            // distinguishes several scenarios of one test; may be empty
 	Seeds     int               // default 40
 	MustCover []string          // coverage points that some seed must reach
-	Rules     map[string]string // by invariant: the first line of a failure; the key "" is the default
+	Rules     map[string]string // by invariant: the first line of a failure; the key "" is for all other rules of safety
 }
 
 // RunSeeds runs the seeds of a scenario and fails the test at the first one that violates an invariant. See

@@ -24,7 +24,8 @@ type Simulation struct {
 	Scenario  string            // distinguishes several scenarios of one test in the output; may be empty
 	Seeds     int               // number of seeds that the test runs by default; 0 means 40
 	MustCover []string          // coverage points that some seed must reach; more seeds run if need be, and then the test fails
-	Rules     map[string]string // by invariant: the first line of a failure; the key "" is the default
+	Rules     map[string]string // by invariant: the first line of a failure; the key "" is for all other rules of safety
+	Unit      string            // of the times in the event log; default "ticks"
 
 	// Run runs a seed. EventLog and Trace of the outcome are needed only if withLog is true.
 	Run func(seed uint64, withLog bool) Outcome
@@ -44,6 +45,7 @@ type Outcome struct {
 
 	EventLog    []string                           // one line for each event
 	Causes      []string                           // the faults and client calls: each a time and a sentence
+	Story       []string                           // the events that explain Err, if the simulator knows them; they replace Causes and the last events
 	State       string                             // the state of all nodes, if Err is not nil
 	Trace       func(test, scenario string) string // returns the run as a file, whose second line is "# test: " and the test
 	Attachments []Attachment                       // further files about the failure
@@ -187,7 +189,7 @@ func (s *Simulation) reportShrunk(t testing.TB, file, trace, when string) string
 	shrunk := s.Shrink(trace, func() bool { return time.Since(began) > shrinkTime })
 	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions", shrunk.Before, len(shrunk.Causes), shrunk.Decisions)
 	page := Timeline{Title: s.title(t), Summary: "Shrunk " + summary + ".", Unit: "ticks", Causes: shrunk.Causes, EventLog: shrunk.EventLog,
-		Failure: strings.TrimSpace(fmt.Sprintf("%s\n%v", s.Rules[Invariant(shrunk.Err)], shrunk.Err))}
+		Failure: strings.TrimSpace(fmt.Sprintf("%s\n%v", s.headline(Invariant(shrunk.Err)), shrunk.Err))}
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".trace"), "-shrunk")
 	name = filepath.Join(traceDir(), name+"-shrunk")
 	return s.failureText(shrunk.Outcome, when) + "    shrunk:   " + summary + "\n" +
@@ -227,6 +229,9 @@ func (s *Simulation) replayFile(t testing.TB, file string) {
 		t.Fatalf("%s: %v", file, err)
 	}
 	summary := fmt.Sprintf("replay of %d decisions, %d of which no longer apply", out.Decisions, out.Skipped)
+	if out.Decisions == 0 { // the trace has only a seed
+		summary = fmt.Sprint("replay of seed ", out.Seed)
+	}
 	switch {
 	case out.Err == nil:
 		t.Logf("no invariant violated: %s", summary)

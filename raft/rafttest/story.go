@@ -11,35 +11,57 @@ import (
 
 // The report about a failed run fits one screen. The whole event log is in its trace.
 
-// The lengths of the parts of a report, in lines. With the files and commands below them, a report has at most 60.
+// The lengths of the parts of a report, in lines. With the files and commands below them, and with
+// what the course's grader adds, the output has at most 60.
 const (
-	failureLines = 5
-	storyLines   = 22
-	eventLines   = 12
+	bodyLines    = 36 // of the failure, the story, the last events and the state together
+	failureLines = 10
+	storyLines   = 16
 	stateLines   = 6
 	lineRunes    = 160
 )
 
+// notSafety lists the invariants that a run can break although all its results are right.
+var notSafety = []string{"panic", "flood", "rest", "liveness", "converge", "locks", "errors"}
+
+// headline returns the first line of a failure. It names a rule only if that rule is broken.
+func (s *Simulation) headline(invariant string) string {
+	rule := s.Rules[invariant]
+	if !slices.Contains(notSafety, invariant) {
+		rule = cmp.Or(rule, s.Rules[""])
+	}
+	return cmp.Or(rule, "The simulation fails: "+cmp.Or(invariant, "error")+".")
+}
+
 // failureText returns the report about a run that violated an invariant.
 func (s *Simulation) failureText(out Outcome, when string) string {
-	invariant, text := "failed", out.Err.Error()
-	if f, ok := out.Err.(Failure); ok {
-		invariant, text = f.Invariant, f.Text
-	}
-	if rule := cmp.Or(s.Rules[invariant], s.Rules[""]); rule != "" {
-		invariant, text = rule, out.Err.Error()
-	}
+	text := out.Err.Error()
 	if s.Scenario != "" {
 		when += fmt.Sprintf(", in the scenario %q", s.Scenario)
+	}
+	got := first(strings.Split(strings.TrimSpace(text), "\n"), failureLines)
+	head := s.headline(Invariant(out.Err)) + "\n" + part("got:", got) +
+		part("when:", []string{when + "; times are in " + cmp.Or(s.Unit, "ticks")})
+	room := bodyLines - len(got)
+	if len(out.Story) > 0 {
+		return head + part("story:", last(out.Story, room))
 	}
 	region := ""
 	if m := regionID.FindStringSubmatch(text); m != nil {
 		region = m[1]
 	}
 	story := tell(out.Causes, parseEvents(out.EventLog), region)
-	events := lastEvents(out.EventLog, region, storeID.FindString(text), eventLines+storyLines-len(story))
-	return invariant + "\n" + part("got:", first(strings.Split(text, "\n"), failureLines)) + part("when:", []string{when + "; times are in ticks"}) +
-		part("story:", story) + part("at last:", events) + part("nodes:", first(statesOf(out.State, region), stateLines))
+	states := first(statesOf(out.State, region), stateLines)
+	events := lastEvents(out.EventLog, region, storeID.FindString(text), room-len(story)-len(states))
+	return head + part("story:", story) + part("at last:", events) + part("nodes:", states)
+}
+
+// last returns at most n lines.
+func last(lines []string, n int) []string {
+	if more := len(lines) - n + 1; more > 1 {
+		return append([]string{fmt.Sprintf("(%d earlier steps are in the trace)", more)}, lines[more:]...)
+	}
+	return lines
 }
 
 // part returns lines under a label; "" if there are none.
@@ -62,8 +84,9 @@ func first(lines []string, n int) []string {
 var (
 	storeID = regexp.MustCompile(`\bstore \d+`)
 	// milestone matches the events that belong to the story of a run.
-	milestone = regexp.MustCompile(`^(?:crashes|starts again|creates region|installs |client \d+ ends)`)
-	leads     = regexp.MustCompile(`\bis [Ll]eader t(\d+)`)
+	milestone      = regexp.MustCompile(`^(?:crashes|starts again|creates region|installs |client \d+ ends)`)
+	heartbeatRound = regexp.MustCompile(` round \d+`)
+	leads          = regexp.MustCompile(`\bis [Ll]eader t(\d+)`)
 )
 
 // tell merges the causes of a run with its milestones. If they are too many, it prefers those that aren't about clients or other regions,
@@ -121,23 +144,29 @@ func tell(causes []string, rows []row, region string) []string {
 	return story
 }
 
-// lastEvents returns the last n events. It omits heartbeats, and the events of other regions and stores if the failure names one.
+// lastEvents returns the last n events. It omits heartbeats that tell nothing new, and the events of
+// other regions and stores if the failure names one.
 func lastEvents(log []string, region, store string, n int) (events []string) {
-	for _, line := range slices.Backward(log) {
-		if m := eventLine.FindStringSubmatch(line); m != nil && len(events) > 0 {
+	told := map[string]string{} // by event and link, the term and commit index of its last heartbeat
+	for i, line := range log {
+		if m := eventLine.FindStringSubmatch(line); m != nil && i < len(log)-1 {
 			id := regionID.FindStringSubmatch(m[3])
 			otherRegion := id != nil && region != "" && id[1] != region
 			otherStore := store != "" && (strings.HasPrefix(m[3], "client ") || m[2] != "" && "store "+m[2][1:] != store)
-			if otherRegion || otherStore || repeated.MatchString(m[3]) || strings.Contains(m[3], " Heartbeat") {
+			if otherRegion || otherStore || repeated.MatchString(m[3]) {
 				continue
 			}
+			if link, news, ok := strings.Cut(m[3], " Heartbeat"); ok {
+				news = heartbeatRound.ReplaceAllString(news, "")
+				if told[link] == news || strings.HasPrefix(news, "Resp") {
+					continue
+				}
+				told[link] = news
+			}
 		}
-		if events = append(events, clip(line)); len(events) == n {
-			break
-		}
+		events = append(events, clip(line))
 	}
-	slices.Reverse(events)
-	return events
+	return events[max(len(events)-n, 0):]
 }
 
 // statesOf returns the lines of a state. If the failure names a region, a store's line has only that region.

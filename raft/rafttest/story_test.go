@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tinykv/raft"
 )
 
 func TestReportOfALongRunFitsOneScreen(t *testing.T) {
@@ -16,10 +18,51 @@ func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 		out.EventLog = append(out.EventLog, "3.0 s2 sends region 7: 2->1 HeartbeatResp", "3.0 s2 sends region 8: 2->1 AppResp")
 	}
 	report := new(Simulation).failureText(out, "now")
-	assert.LessOrEqual(t, strings.Count(report, "\n"), 50)
+	assert.LessOrEqual(t, strings.Count(report, "\n"), 40)
 	assert.Contains(t, report, "store 2 is killed")
 	assert.Contains(t, report, "store 2 creates region 7")
 	assert.NotContains(t, report, "Heartbeat")
+}
+
+func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
+	log := []string{
+		"1.0 n2 gets 1->2 Heartbeat t1 round 1 commit 0",
+		"2.0 n2 gets 1->2 Heartbeat t1 round 2 commit 0",
+		"3.0 n2 gets 1->2 Heartbeat t1 round 3 commit 4",
+		"3.0 n2 sends 2->1 HeartbeatResp t1 round 3",
+		"3.0 n2 apply [4/1]",
+	}
+	assert.Equal(t, []string{log[0], log[2], log[4]}, lastEvents(log, "", "", 10))
+}
+
+func TestDefaultRuleIsNamedOnlyForSafety(t *testing.T) {
+	s := Simulation{Rules: map[string]string{"": "no write is lost", "converge": "replicas agree"}}
+	assert.Equal(t, "no write is lost", s.headline("durable"))
+	assert.Equal(t, "replicas agree", s.headline("converge"))
+	assert.Equal(t, "The simulation fails: liveness.", s.headline("liveness"))
+}
+
+func TestPanicShowsWhereItHappened(t *testing.T) {
+	result := emptyCluster(1, Options{}).guard(func() { panic("boom") })
+	assert.Regexp(t, `boom\nat \S*raft/rafttest/story_test.go:\d+\n`, result.Err.Error())
+}
+
+func TestRequestThatRepeatsEndsTheRun(t *testing.T) {
+	c := emptyCluster(1, Options{})
+	result := c.guard(func() {
+		for range 2 * floodLimit {
+			c.transmit(c.nodes[0], raft.Message{Type: raft.MsgApp, From: 1, To: 2, Term: 3})
+		}
+	})
+	assert.Equal(t, "flood", Invariant(result.Err))
+	assert.ErrorContains(t, result.Err, "1->2 App t3")
+}
+
+func TestRequestMayRepeatInEachTick(t *testing.T) {
+	var f Flood
+	for tick := range int64(2 * floodLimit) {
+		assert.False(t, f.Count(tick, 0, &raft.Message{Type: raft.MsgHeartbeat}))
+	}
 }
 
 func TestEveryCauseHasASentence(t *testing.T) {

@@ -47,12 +47,16 @@ func (s *Source) Next() (Chunk, error) {
 	}
 	for s.family < len(snapshotCFs) {
 		s.chunk = append(beginChunk(s.chunk, kindPairs, s.totals.chunks), byte(snapshotCFs[s.family]))
+		family := s.family
 		count, err := s.fillChunk()
 		if err != nil {
 			return nil, err
 		}
 		if count > 0 {
 			return s.finishChunk(count), nil
+		}
+		if s.family == family {
+			panic("snapshot: fillChunk has taken no pair, and has not moved to the next column family")
 		}
 	}
 	if s.ended {

@@ -33,7 +33,7 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		panic(errTurnTwice)
 	}
 	s.tick(now)
-	for first := true; ; first = false {
+	for round := range maxRoundsWithoutEffects {
 		effects := s.gather()
 		if s.ended() {
 			effects = s.finalEffects()
@@ -46,12 +46,16 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		if len(s.turn.processed) == 0 {
 			return nil
 		}
-		if first {
+		if round == 0 {
 			s.advanceMerges() // the ticks of a region with one peer have no effects, so Done isn't called
 		}
 		s.finishTurn() // the Ready of the peers had no effects
 	}
+	panic("store: the turn never ends: a peer has no effects, and stays in turn.processed or in the queue")
 }
+
+// maxRoundsWithoutEffects is far more than a turn needs: a Ready without effects leads to few others.
+const maxRoundsWithoutEffects = 10_000
 
 // Done reports that all effects of the last Turn are carried out, and that those in the background are started.
 func (s *Store) Done(now time.Duration) {

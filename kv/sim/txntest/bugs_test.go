@@ -4,6 +4,8 @@ package txntest
 
 import (
 	"errors"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -202,10 +204,17 @@ func TestBugsAreFound(t *testing.T) {
 					var failure rafttest.Failure
 					require.ErrorAs(t, err, &failure)
 					assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
+					assertStoryHasTheTransactions(t, Run(seed, Options{Commands: commands, LogEvents: true}))
 					return
 				}
 			}
 			assert.Fail(t, "no seed has found the bug")
 		})
+	}
+}
+
+func assertStoryHasTheTransactions(t *testing.T, out rafttest.Outcome) {
+	for _, m := range regexp.MustCompile(`transaction ([\d+]+)`).FindAllStringSubmatch(out.Err.Error(), -1) {
+		assert.Contains(t, strings.Join(out.Story, "\n"), " "+m[1], out.Err)
 	}
 }

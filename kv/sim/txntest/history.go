@@ -24,6 +24,7 @@ type history struct {
 	committed    map[uint64]map[string]uint64 // commit timestamps by start timestamp and key
 	records      map[string]uint64            // start timestamps by the stored key of a commit record
 	err          error                        // the first broken invariant
+	named        []string                     // the timestamps that err names
 }
 
 // transaction is what a client wants to do, and what it knows about the outcome.
@@ -80,7 +81,8 @@ func (t *transaction) writeOf(key []byte) write {
 // fail records the first broken invariant.
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {
-		h.err = rafttest.Failure{Invariant: invariant, Text: readable(fmt.Sprintf(format, values...))}
+		text := fmt.Sprintf(format, values...)
+		h.err, h.named = rafttest.Failure{Invariant: invariant, Text: readable(text)}, timestamps.FindAllString(text, -1)
 	}
 }
 
@@ -216,18 +218,32 @@ func (h *history) checkLostUpdates(versions []version) {
 
 // checkRead checks that a read returned the newest version at its timestamp. The versions are sorted.
 func (h *history) checkRead(o observation, versions []version) {
-	want := observation{key: o.key, ts: o.ts}
+	want, wanted := observation{key: o.key, ts: o.ts}, "no value"
 	for _, v := range versions {
 		if v.commitTS > o.ts || v.op == txn.OpLock {
 			continue
 		}
 		want.found, want.value = v.op != txn.OpDelete, ""
+		wanted = fmt.Sprintf("no value: transaction %d has deleted it at %d", v.by.startTS, v.commitTS)
 		if want.found {
 			want.value = string(v.by.value())
+			wanted = fmt.Sprintf("the value of transaction %d, committed at %d", v.by.startTS, v.commitTS)
 		}
 	}
 	if o != want {
-		h.fail("snapshot", "a read of %s at %d returned %.40q, want %.40q (found %t, want %t)",
-			o.key, o.ts, o.value, want.value, o.found, want.found)
+		h.fail("snapshot", "a read of %s at %d returned %s, want %s", o.key, o.ts, h.describeValue(o), wanted)
 	}
+}
+
+// describeValue names the transaction whose value a read has returned.
+func (h *history) describeValue(o observation) string {
+	if !o.found {
+		return "no value"
+	}
+	for _, t := range h.transactions {
+		if string(t.value()) == o.value {
+			return fmt.Sprint("the value of transaction ", t.startTS)
+		}
+	}
+	return fmt.Sprintf("%d bytes that no transaction has written", len(o.value))
 }

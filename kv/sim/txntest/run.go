@@ -185,14 +185,39 @@ func (s *simulation) outcome(seed uint64) rafttest.Outcome {
 		for _, line := range s.log {
 			outcome.EventLog = append(outcome.EventLog, readable(line))
 		}
+		outcome.Story = s.story()
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
 		outcome.Coverage = append(outcome.Coverage, rafttest.CoveragePoint{Name: name, Count: s.coverage[name]})
 	}
 	outcome.Trace = func(test, scenario string) string {
-		return fmt.Sprintf("# transactions\n# test: %s\n# scenario: %s\nseed %d\n%s\n", test, scenario, seed, strings.Join(outcome.EventLog, "\n"))
+		return fmt.Sprintf("# trace of txntest, version 1\n# test: %s\n# scenario: %s\nseed %d\n%s\n",
+			test, scenario, seed, strings.Join(outcome.EventLog, "\n"))
 	}
 	return outcome
+}
+
+// story returns the events that have a timestamp which the failure names: what those transactions
+// have done, and what others have done to them. It omits lost requests and repetitions.
+func (s *simulation) story() (lines []string) {
+	var told []string
+	for _, line := range s.log {
+		_, text, _ := strings.Cut(line, "  ")
+		named := slices.ContainsFunc(timestamps.FindAllString(subjectOf(text), -1), func(ts string) bool {
+			return slices.Contains(s.history.named, ts)
+		})
+		if named && !strings.HasPrefix(text, "lost: ") && !slices.Contains(told, text) {
+			told = append(told, text)
+			lines = append(lines, readable(line))
+		}
+	}
+	return lines
+}
+
+// subjectOf returns an event without its response, which may name any transaction that holds a lock.
+func subjectOf(event string) string {
+	subject, _, _ := strings.Cut(event, " -> ")
+	return subject
 }
 
 // event logs what happens.

@@ -37,5 +37,6 @@ func RunSeeds(t testing.TB, s Scenario) {
 		}
 		return rafttest.Outcome{}, errors.New("the trace has no line with a seed")
 	}
-	rafttest.RunSimulation(t, rafttest.Simulation{Scenario: s.Name, Seeds: s.Seeds, MustCover: s.MustCover, Rules: s.Rules, Run: run, Replay: replay})
+	rafttest.RunSimulation(t, rafttest.Simulation{Scenario: s.Name, Seeds: s.Seeds, MustCover: s.MustCover, Rules: s.Rules,
+		Unit: "milliseconds", Run: run, Replay: replay})
 }

@@ -1,0 +1,54 @@
+package rafttest
+
+import (
+	"fmt"
+
+	"tinykv/raft"
+)
+
+// The budget of a simulation: a node may send the same request floodLimit times in floodTicks.
+// Correct code repeats a request for each tick or each response, and stays far below the limit.
+const (
+	floodLimit = 1000
+	floodTicks = 10
+)
+
+// Flood detects a request that repeats without end. Such a run would last until the time limit of
+// its test, and tell nothing. The zero value is ready for use.
+type Flood struct {
+	window int64
+	counts map[request]int
+}
+
+// request has the fields that tell two requests apart.
+type request struct {
+	region, from, to, term, index, commit, context uint64
+	entries                                        int
+	kind                                           raft.MessageType
+}
+
+// Count counts a message that a member of a region sends at a tick. It reports whether the message
+// has exceeded the budget. Responses don't count, because each has its request.
+func (f *Flood) Count(tick int64, region uint64, m *raft.Message) (exceeded bool) {
+	switch m.Type {
+	case raft.MsgApp, raft.MsgHeartbeat, raft.MsgSnap, raft.MsgVote, raft.MsgPreVote, raft.MsgTimeoutNow:
+	default:
+		return false
+	}
+	if f.counts == nil {
+		f.counts = map[request]int{}
+	}
+	if window := tick / floodTicks; window != f.window {
+		f.window = window
+		clear(f.counts)
+	}
+	r := request{region, m.From, m.To, m.Term, m.Index, m.Commit, m.Context, len(m.Entries), m.Type}
+	f.counts[r]++
+	return f.counts[r] > floodLimit
+}
+
+// Failure returns the failure of a run in which this message has exceeded the budget.
+func (f *Flood) Failure(message string) Failure {
+	text := fmt.Sprintf("this message is sent more than %d times in %d ticks: %s", floodLimit, floodTicks, message)
+	return Failure{Invariant: "flood", Text: text}
+}
