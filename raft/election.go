@@ -126,7 +126,8 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 // A node has one vote per term, so that a term has at most one leader (§5.2). The node grants a
 // MsgVote if the log is up to date and one of these conditions holds:
 //   - The node has already voted for m.From. Responses get lost, so a candidate may ask again.
-//   - The node has not voted in this term, and knows no leader of this term.
+//   - The node has not voted in this term, and knows no leader of this term. If the node knows a
+//     leader, the candidate can't win, and the node may grant or reject the request.
 //
 // A granted MsgVote sets r.vote and restarts the wait for a leader. A rejected MsgVote does
 // neither.

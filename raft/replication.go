@@ -119,20 +119,28 @@ func (p *progress) sent(entries []Entry) {
 	}
 }
 
-// handleAppend is the follower's side of AppendEntries (figure 2).
+// handleAppend is the follower's side of AppendEntries (figure 2). It answers m with one MsgAppResp.
 //
-// If the log has the entry before the append ([raftLog.matches]), the two logs are equal up to there, and afterwards up to the
-// end of the message. Only a conflict removes entries ([unstable.truncate], [raftLog.push]), because the message may be an old
-// one. What follows its end may be another leader's, so the follower acknowledges (ackAppend) and commits (commitTo) no
-// further. Committed entries are known to be equal and may be compacted: an append that begins below the commit index only gets
-// that index acknowledged.
+// You may assume that m comes from the leader of r.term.
 //
-// If the log lacks that entry, the follower rejects the append with a deferred MsgAppResp that repeats its Index and Context.
-// Hint and LogTerm name the last entry at which the logs can still be equal: its index and its term are at most the missing
-// entry's. So the leader needs one round trip for each differing term, not for each entry (end of §5.3). A search that
-// reaches a compacted entry ends there, with term 0.
+// If the log has the entry m.Index with the term m.LogTerm ([raftLog.matches]), the two logs are
+// equal up to there, and the follower accepts the append. Let end = m.Index + len(m.Entries).
+//   - Afterwards the log has all of m.Entries ([raftLog.push]). Only a conflict removes entries
+//     ([unstable.truncate]), because m may be an old message. A conflict is an entry with the same
+//     index and another term.
+//   - The commit index rises to min(m.Commit, end) (commitTo), and the follower acknowledges end
+//     (ackAppend). The entries after end may be another leader's.
 //
-// Errors of Storage are returned, and nothing is sent.
+// One shortcut is allowed, and not required: if m.Index < r.log.committed, the follower may leave
+// its log as it is, and acknowledge r.log.committed. Committed entries are known to be equal.
+//
+// If the log lacks the entry m.Index, the follower rejects the append (sendDeferred). The rejection
+// repeats m.Index and m.Context. Its Hint is the highest index k of the log with k <= m.Index and
+// term(k) <= m.LogTerm, and its LogTerm is term(k). The logs can't be equal after k, so the leader
+// needs one round trip for each differing term, not for each entry (end of §5.3). If the search for
+// k reaches an index whose term is compacted, Hint is that index and LogTerm is 0.
+//
+// After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
 	if m.Index < r.log.committed {
 		r.ackAppend(m, r.log.committed)
@@ -165,13 +173,16 @@ func (r *raft) rejectAppend(m *Message) error {
 	return nil
 }
 
-// matches reports whether the log holds an entry with this index and term. Index 0 with term 0, before the first entry,
-// always matches. An index after the end of the log doesn't match. index isn't below the commit index, so it isn't
-// compacted. matches returns errors of Storage.
+// matches reports whether the log holds an entry with this index and term. Index 0 with term 0,
+// before the first entry, always matches. So does a compacted entry: it is committed, and every
+// leader has it. An index after the end of the log doesn't match. matches returns errors of Storage.
 func (l *raftLog) matches(index, term uint64) (bool, error) {
 	t, err := l.term(index)
 	if errors.Is(err, ErrUnavailable) {
 		return false, nil
+	}
+	if errors.Is(err, ErrCompacted) {
+		return true, nil
 	}
 	return t == term, err
 }

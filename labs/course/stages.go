@@ -152,7 +152,7 @@ var stages = []Stage{
 			{Name: "TestVoteNeedsUpToDateLog", Points: 3},
 			{Name: "TestOneVotePerTerm", Points: 2},
 			{Name: "TestCandidateVotesOnlyForItself", Points: 2},
-			{Name: "TestNoVoteInTermWithLeader", Points: 2},
+			{Name: "TestVoteRequestKeepsLeaderOfTerm", Points: 2},
 			{Name: "TestVoteSurvivesRestart", Points: 2},
 			{Name: "TestCandidateOfEarlierTermIsRejected", Points: 2},
 			{Name: "TestLeaderOfEarlierTermIsRejected", Points: 2},

@@ -27,9 +27,11 @@ var (
 		Says: "A node's term never falls. It enters a later term as a follower. A message of an earlier term has " +
 			"no effect"}
 	oneVote = explain.Rule{ID: "INV-2aa.2",
-		Says: "A node gives at most one vote per term, and the vote is durable before the answer leaves"}
+		Says: "A node gives at most one vote per term, and repeats it if that candidate asks again. The vote is " +
+			"durable before the answer leaves"}
 	upToDate = explain.Rule{ID: "INV-2aa.3",
-		Says: "A vote goes only to a candidate whose log is at least as up to date as the voter's"}
+		Says: "A vote goes only to a candidate whose log is at least as up to date as the voter's. The first such" +
+			" candidate of a term without a leader gets it"}
 	majority = explain.Rule{ID: "INV-2aa.4",
 		Says: "A leader has the votes of a quorum, one from each voter, all for this term"}
 	oneLeader = explain.Rule{ID: "INV-2aa.5",

@@ -72,6 +72,7 @@ func TestHeartbeatResetsElectionTimer(t *testing.T) {
 				fmt.Sprintf("after %d heartbeats: %s", i, format(got)))
 		}
 	}
+	c.Check(ticksUntilCampaign(n, 20) <= 20, "a campaign within 20 ticks after the last heartbeat", "none")
 }
 
 func TestGrantedVoteResetsElectionTimer(t *testing.T) {

@@ -125,7 +125,7 @@ func TestAckCoversOnlyTheMessage(t *testing.T) {
 	}
 }
 
-// The logs match up to the commit index, so the follower answers a stale append with its commit index.
+// The logs match up to the commit index, so the follower may answer a stale append with that index.
 func TestAppendBelowCommitIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	n := follower(c, 1, 1, 1, 1)
@@ -133,7 +133,7 @@ func TestAppendBelowCommitIsAcknowledged(t *testing.T) {
 	committed(n, 3)
 	m := responseTo(n, app(2, 1, 1, 3, 1))
 	if m.Reject || m.Index < 2 || m.Index > 3 {
-		c.Broken("an acknowledgement of 3, the commit index: the logs match up to there", format([]raft.Message{m}))
+		c.Broken("an acknowledgement of 2, the end of the append, or of 3, the commit index", format([]raft.Message{m}))
 	}
 	hasLog(n, 1, 1, 1, 1)
 }
@@ -183,11 +183,9 @@ func TestCommittedEntriesAreNotReplaced(t *testing.T) {
 	m := app(4, 2, 1, 2, 4)
 	n.Receive(m)
 	hasLog(n, 1, 1, 4)
-	bad := app(5, 0, 0, 0, 5, 5)
-	n.Receive(bad)
+	n.Receive(app(5, 0, 0, 0, 1))
 	hasLog(n, 1, 1, 4)
-	n.Receive(app(5, 1, 1, 0, 5, 5))
-	hasLog(n, 1, 1, 4)
+	committed(n, 2)
 }
 
 // The hint is the last index up to which the logs may match (end of §5.3).
@@ -300,7 +298,7 @@ func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	}
 	n := c.Start(1, disk)
 	c.Logf("node 1 has a snapshot at 4/1 and the entry 5/1")
-	if m := responseTo(n, app(2, 1, 1, 4, 1, 1)); m.Reject || m.Index != 4 {
-		c.Broken("an acknowledgement of 4, the commit index: the logs match up to there", format([]raft.Message{m}))
+	if m := responseTo(n, app(2, 1, 1, 4, 1, 1)); m.Reject || m.Index != 3 && m.Index != 4 {
+		c.Broken("an acknowledgement of 3, the end of the append, or of 4, the commit index", format([]raft.Message{m}))
 	}
 }

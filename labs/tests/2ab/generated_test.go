@@ -14,7 +14,7 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ab",
 		Rules: []explain.Rule{matching, conflicts, ackedPrefix, followerCommit, quorum, convergence, staleMessages, bounds, immutable,
-			liveness, onePendingChange, safety},
+			liveness, onePendingChange, rounds, safety},
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Compact, h.Read},
 	}.Run(t)
 }

@@ -27,22 +27,23 @@ var (
 var (
 	matching = explain.Rule{ID: "INV-2ab.1",
 		Says: "A follower accepts an append if and only if its log contains the entry before it, with the same " +
-			"term"}
+			"term, or has compacted that entry"}
 	conflicts = explain.Rule{ID: "INV-2ab.2",
 		Says: "The log is replaced from the first conflicting entry on. Without a conflict nothing is removed"}
 	ackedPrefix = explain.Rule{ID: "INV-2ab.3",
-		Says: "An acknowledgement covers the entries of the message and those before them, nothing behind them"}
+		Says: "An acknowledgement has the index at which the append ends. If the append begins below the commit " +
+			"index, it may have the commit index instead"}
 	followerCommit = explain.Rule{ID: "INV-2ab.4",
-		Says: "A follower's commit index is at most what the leader says and what the message covers. It never " +
-			"falls"}
+		Says: "A follower raises its commit index to the leader's, but no further than the logs are known to be " +
+			"equal. The index never falls"}
 	quorum = explain.Rule{ID: "INV-2ab.5",
 		Says: "A leader commits an entry when a quorum of voters has made it durable, the leader included, and the " +
 			"entry is of its own term"}
 	appendOnly = explain.Rule{ID: "INV-2ab.6",
 		Says: "A leader only appends to its log. No node replaces a committed entry"}
 	convergence = explain.Rule{ID: "INV-2ab.7",
-		Says: "The leader finds the place where a follower's log agrees in at most one round trip per differing " +
-			"term"}
+		Says: "A rejection names the last entry at which the logs can still be equal. So the leader finds the " +
+			"place where they agree in at most one round trip per differing term"}
 	staleMessages = explain.Rule{ID: "INV-2ab.8",
 		Says: "Old, repeated and reordered answers never lower match, and never raise anything too far"}
 	bounds = explain.Rule{ID: "INV-2ab.9",
@@ -58,8 +59,8 @@ var (
 	onePendingChange = explain.Rule{ID: "INV-2ab.13",
 		Says: "The leader appends no configuration change before the previous one is applied"}
 	rounds = explain.Rule{ID: "INV-2ab.14",
-		Says: "An append and a heartbeat carry the leader's current round of heartbeats as Context, and a rejection " +
-			"repeats it. Reads rely on that (2bc)"}
+		Says: "An append and a heartbeat carry the leader's current round of heartbeats as Context, and the " +
+			"response repeats it. Reads rely on that (2bc)"}
 	storageErrors = explain.Rule{ID: "INV-2ab.15",
 		Says: "An error of Storage is returned. The node sends nothing that depends on what it couldn't read"}
 )

@@ -61,6 +61,7 @@ type batch struct{ from, number uint64 }
 type expected struct {
 	raft.Message
 	rules string
+	upTo  uint64 // an acknowledgement may have any index from Index up to this one
 }
 
 type cause uint8
@@ -78,7 +79,7 @@ func (m *member) expect(rules string, msg raft.Message) {
 	if msg.From = m.id; msg.Term == 0 {
 		msg.Term = m.term
 	}
-	m.expected = append(m.expected, expected{msg, rules})
+	m.expected = append(m.expected, expected{Message: msg, rules: rules, upTo: msg.Index})
 }
 
 // do makes one call, lets the model follow it, and compares the two. line describes the call, unless the script does.
@@ -228,11 +229,13 @@ func (m *member) stepped(msg *raft.Message) {
 	}
 	switch msg.Type {
 	case raft.MsgVote:
-		grant := upToDate && (m.vote == msg.From || m.vote == raft.None && lead == raft.None)
+		// In a term that has a leader, a vote decides nothing. So the node may give it or not.
+		gives := lead == raft.None || m.now.HardState.Vote == msg.From
+		grant := upToDate && (m.vote == msg.From || m.vote == raft.None && gives)
+		rules := map[bool]string{true: "2aa.2", false: "2aa.3"}[upToDate && m.vote != raft.None]
 		if grant {
 			m.vote, m.waited, m.overdue = msg.From, 0, 0
 		}
-		rules := map[bool]string{true: "2aa.2", false: "2aa.3"}[upToDate]
 		m.check(m.now.HardState.Vote == m.vote, rules, "vote %d", m.vote)
 		m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
 	case raft.MsgVoteResp, raft.MsgPreVoteResp:
@@ -264,12 +267,14 @@ func (m *member) followLeader(msg *raft.Message) {
 	holds := func(index, term uint64) bool { return index <= m.last() && m.log[index].Term == term }
 	response := raft.Message{Type: raft.MsgAppResp, To: msg.From, Index: m.commit, Context: msg.Context}
 	rules := "2ab.3 5a.3"
+	unchanged := m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term &&
+		m.now.HardState.Commit == m.commit
 	switch {
 	case msg.Type == raft.MsgHeartbeat:
 		if msg.Commit <= m.last() {
 			m.commit = max(m.commit, msg.Commit)
 		}
-		response.Type = raft.MsgHeartbeatResp
+		response.Type, rules = raft.MsgHeartbeatResp, "2ab.14 2ab.12"
 	case msg.Type == raft.MsgSnap:
 		meta := msg.Snapshot.Metadata
 		if meta.Index > m.commit && !holds(meta.Index, meta.Term) {
@@ -279,7 +284,16 @@ func (m *member) followLeader(msg *raft.Message) {
 		m.commit = max(m.commit, meta.Index)
 		m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4", "commit %d, and a log up to %d", m.commit, m.last())
 		response.Index, rules = m.commit, "2ca.6"
-	case msg.Index < m.commit:
+	case msg.Index < m.commit && unchanged:
+		// The node has taken the shortcut, or the append has nothing new. Both answers are true.
+		end := msg.Index + uint64(len(msg.Entries))
+		response.Index = min(end, m.commit)
+		m.expect(rules, response)
+		m.expected[len(m.expected)-1].upTo = m.commit
+		if end > m.commit && holds(end, msg.Entries[len(msg.Entries)-1].Term) {
+			m.expected[len(m.expected)-1].upTo = end
+		}
+		return
 	case !holds(msg.Index, msg.LogTerm):
 		hint := min(msg.Index, m.last())
 		for m.log[hint].Term > msg.LogTerm {

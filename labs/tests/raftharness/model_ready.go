@@ -4,6 +4,7 @@ package raftharness
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -190,7 +191,7 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		}
 		if rules != "" {
 			m.check(i >= immediate, "2aa.2 2ac.5 5a.3 5b.2", "%v is deferred", (*message)(msg))
-			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }), rules, "no %v", (*message)(msg))
+			m.checkExpected(msg, rules)
 		}
 	}
 	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
@@ -204,6 +205,35 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		}
 	}
 	m.expected, m.appended, m.changed = m.expected[:0], false, false
+}
+
+// checkExpected fails unless the model expects msg. The failure shows the message that was due in
+// its place, and cites the rule about the field that differs.
+func (m *member) checkExpected(msg *raft.Message, rules string) {
+	if slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }) {
+		return
+	}
+	for _, e := range slices.Backward(m.expected) {
+		if e.Type != msg.Type || e.To != msg.To {
+			continue
+		}
+		switch {
+		case e.Type != raft.MsgAppResp:
+			rules = cmp.Or(e.rules, rules)
+		case e.Reject != msg.Reject:
+			rules = "2ab.1 2ca.6"
+		case e.Reject && e.Context != msg.Context:
+			rules = "2ab.14"
+		case e.Reject:
+			rules = "2ab.7"
+		}
+		want := fmt.Sprint((*message)(&e.Message))
+		if e.upTo > e.Index {
+			want += fmt.Sprintf(" (or up to %d)", e.upTo)
+		}
+		m.check(false, rules, "it sends %s, not %v", want, (*message)(msg))
+	}
+	m.check(false, rules, "it sends no %v to node %d, but it sends %v", msg.Type, msg.To, (*message)(msg))
 }
 
 // covers reports whether msg is the expected message. Unless exact, a later acknowledgement may replace an earlier one.
@@ -221,7 +251,7 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 	case e.Reject:
 		return msg.Index == e.Index && msg.Hint == e.Hint && msg.LogTerm == e.LogTerm && msg.Context == e.Context
 	case exact:
-		return msg.Index == e.Index
+		return e.Index <= msg.Index && msg.Index <= e.upTo
 	}
 	return msg.Index >= e.Index && msg.Context >= e.Context
 }

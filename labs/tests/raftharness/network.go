@@ -76,7 +76,8 @@ func (c *Cluster) Run(ms ...raft.Message) {
 		c.Deliver(ms)
 		ms = nil
 	}
-	c.Broken("the cluster stops sending messages", "it doesn't stop")
+	c.interrupted("The nodes never stop sending", "no more messages without further input",
+		fmt.Sprintf("%d rounds of messages; the last steps repeat", 10*maxReadies))
 }
 
 // Deliver delivers messages to their receivers.

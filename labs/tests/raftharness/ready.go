@@ -4,6 +4,7 @@ package raftharness
 
 import (
 	"fmt"
+	"strings"
 
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
@@ -134,13 +135,23 @@ func (n *Node) drain() []raft.Message {
 // each iterates over what handle returns while there is a Ready.
 func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	n.Cluster.T.Helper()
+	var last raft.Ready
 	for i := 0; n.HasReady(); i++ {
 		if i == maxReadies {
 			n.Cluster.interrupted("The node is never idle", "no more Readies without further input",
-				fmt.Sprintf("%d Readies, and HasReady is true", maxReadies))
+				fmt.Sprintf("%d Readies, and HasReady is true. The last one has:\n%s", maxReadies, describeReady(&last)))
 		}
-		if !yield(handle()) {
+		if last = handle(); !yield(last) {
 			return
 		}
 	}
+}
+
+// describeReady returns a Ready with a line for each message.
+func describeReady(rd *raft.Ready) string {
+	lines := []string{rafttest.FormatReady(rd)}
+	for i := range rd.Messages {
+		lines = append(lines, rafttest.FormatMessage(&rd.Messages[i]))
+	}
+	return strings.TrimSpace(strings.Join(lines, "\n"))
 }

@@ -18,7 +18,7 @@ import (
 // Script says what the generated test of a stage is about.
 type Script struct {
 	Stage string
-	// Rules are the rules of the stage. A failure cites the one that its check names, or else the last one.
+	// Rules are the rules of the stage. A failure cites the one that its check names, if any.
 	Rules []explain.Rule
 	// Events are added to ticks, campaigns, proposals, restarts and faults of the network. Repeat one to make it more likely.
 	Events []Event
