@@ -134,7 +134,8 @@ var directions = map[string][]string{
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/sys/..."},      // project 6
 	"labs/study/request": {},
-	"labs/tests/explain": {},
+	"labs/tests/explain": {"labs/tests/editor"},
+	"labs/tests/editor":  {},
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 	"text/template"
@@ -39,6 +40,9 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 			files[name] = content
 		}
 	}
+	if reference.Has(plainTestFile) {
+		addEditorFiles(files, stages)
+	}
 	if files[referenceFile], err = pack(reference); err != nil {
 		return nil, err
 	}
@@ -54,6 +58,26 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	}
 	removeDeadLinks(files)
 	return files, nil
+}
+
+// EditorFile is the name of a file that a workspace has in each package with exercises.
+const EditorFile = "editor_test.go"
+
+const editorSource = `package %s
+
+// With this import, an editor runs your tests of this package as make unit does.
+import _ "tinykv/labs/tests/editor"
+`
+
+// addEditorFiles adds an EditorFile to the packages whose code needs other stages.
+func addEditorFiles(files overlay.Files, stages []course.Stage) {
+	for _, s := range stages {
+		for _, f := range s.Functions {
+			if dir := path.Dir(f.File); s.InDatabase() {
+				files[path.Join(dir, EditorFile)] = fmt.Appendf(nil, editorSource, path.Base(dir))
+			}
+		}
+	}
 }
 
 // render executes a template for a workspace with these stages.

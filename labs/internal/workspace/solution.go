@@ -69,8 +69,8 @@ func (t *Tree) Current() (string, error) {
 	return "", nil
 }
 
-// plainTestFile stops graded tests that were built without an overlay, or builds them again with one.
-const plainTestFile = "labs/tests/explain/workspace.go"
+// plainTestFile builds tests again that were built without an overlay.
+const plainTestFile = "labs/tests/editor/rebuild.go"
 
 // OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its JSON file. Each call
 // replaces what the last one wrote for the same stage.

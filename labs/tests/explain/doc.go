@@ -15,7 +15,5 @@
 //
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.
 //
-// In a workspace, the package stops a plain go test of a stage, which would run into stubs (workspace.go).
-//
 // The package imports nothing of the product, so all stages can use it.
 package explain

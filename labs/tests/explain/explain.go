@@ -8,6 +8,8 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	_ "tinykv/labs/tests/editor" // every graded test imports this package
 )
 
 // Rule is a numbered invariant of a handout.
@@ -23,11 +25,11 @@ func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
 	t.Fatal(r.Message(did, want, got, notes...))
 }
 
-// Interrupted fails a test of the rule because it can't continue. The cause may be another rule on which the whole
-// stage depends. what names it in one sentence, without a full stop.
-func (r Rule) Interrupted(t testing.TB, what, did, want, got string) {
+// Interrupted fails a test of the rule because it can't continue. The code may keep the rule, so the
+// failure doesn't name it. what says what has happened in one sentence, without a full stop.
+func (Rule) Interrupted(t testing.TB, what, did, want, got string) {
 	t.Helper()
-	t.Fatal(message(fmt.Sprintf("%s, in a test of %s: %s.", what, r.ID, r.Says), did, want, got))
+	t.Fatal(message(what+".", did, want, got))
 }
 
 // Message returns the text that Broken prints.

@@ -1,8 +1,6 @@
-// Graded tests that go test or an editor has built in a workspace, with the stubs of the other stages.
-//
-// The grader marks its processes, and labs overlay leaves this file out, so neither is affected.
+// The second build of a test program.
 
-package explain
+package editor
 
 import (
 	"encoding/json"
@@ -19,21 +17,26 @@ import (
 // learner begins another stage.
 const editorEnv = "TINYKV_EDITOR"
 
-// A test runs in the directory of its package.
-const rootFromStage = "../../.."
-
 func init() {
-	dir, _ := os.Getwd()
-	stage := filepath.Base(dir)
-	_, err := os.Stat(filepath.Join(rootFromStage, ".labs", "workspace.json"))
-	if err != nil || stage[0] < '0' || stage[0] > '9' || os.Getenv("LABS_GRADE_PROCESS") != "" {
+	root, pkg, found := findWorkspace()
+	if !found || os.Getenv("LABS_GRADE_PROCESS") != "" {
 		return
 	}
-	overlay, needed, err := overlayFor(stage)
+	stage, graded := strings.CutPrefix(pkg, "labs/tests/")
+	graded = graded && '0' <= stage[0] && stage[0] <= '9'
+	inEditor := os.Getenv(editorEnv) != ""
+	if !graded && !inEditor { // the test may need no other stage, so it runs
+		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub of another stage, run make unit PKG=./%s\n", pkg)
+		return
+	}
+	if !graded {
+		stage = "--current"
+	}
+	overlay, needed, err := overlayFor(root, stage)
 	switch {
 	case err == nil && !needed:
 		return
-	case os.Getenv(editorEnv) == "":
+	case !inEditor:
 		err = fmt.Errorf("go test alone lacks the reference's code for the other stages: run make project%s in the root of the workspace", stage)
 	case err == nil:
 		err = runWith(overlay)
@@ -47,14 +50,28 @@ func init() {
 	os.Exit(1)
 }
 
-// overlayFor returns the path of the overlay for the stage's tests, and reports whether it replaces any of the learner's files.
-func overlayFor(stage string) (file string, needed bool, err error) {
+// findWorkspace returns the root of the workspace, and the path of the test's package in it. A test
+// runs in the directory of its package.
+func findWorkspace() (root, pkg string, found bool) {
+	dir, _ := os.Getwd()
+	for root = dir; root != filepath.Dir(root); root = filepath.Dir(root) {
+		if _, err := os.Stat(filepath.Join(root, ".labs", "workspace.json")); err == nil {
+			pkg, _ = filepath.Rel(root, dir)
+			return root, filepath.ToSlash(pkg), true
+		}
+	}
+	return "", "", false
+}
+
+// overlayFor returns the path of the overlay for a stage, or for "--current" that of make unit. It
+// reports whether the overlay replaces any of the learner's files.
+func overlayFor(root, stage string) (file string, needed bool, err error) {
 	var messages strings.Builder
-	cmd := goCommand("run", "-trimpath", rootFromStage+"/labs", "overlay", stage)
+	cmd := goCommand("run", "-trimpath", filepath.Join(root, "labs"), "overlay", stage)
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
 	if err != nil {
-		return "", false, fmt.Errorf("complete stage %s with the reference: %v\n%s", stage, err, &messages)
+		return "", false, fmt.Errorf("complete your code with the reference: %v\n%s", err, &messages)
 	}
 	file = strings.TrimSpace(string(out))
 	var overlay struct{ Replace map[string]string }
@@ -67,7 +84,7 @@ func overlayFor(stage string) (file string, needed bool, err error) {
 
 // runWith builds the tests again with the overlay, and runs them with the arguments of this process.
 func runWith(overlay string) error {
-	binary := filepath.Join(filepath.Dir(overlay), "stage.test")
+	binary := filepath.Join(filepath.Dir(overlay), fmt.Sprint(os.Getpid(), ".test"))
 	build := goCommand("test", "-c", "-trimpath", "-vet=off", "-overlay="+overlay, "-o", binary, ".")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
