@@ -32,6 +32,9 @@ const huntFile = ".labs/hunt.json"
 // huntTries is how many mistakes are tried for one that a seeded test finds. The name of any other test says much about the mistake.
 const huntTries = 5
 
+// huntLines is what a hunt prints beside the message of the failure.
+const huntLines = 14
+
 // hunt is a search for a mistake in a scratch copy.
 type hunt struct {
 	Stage   string `json:"stage"`
@@ -110,7 +113,9 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		return err
 	}
 	given := givenStages(here)
-	finished := slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool { return here.Learner && !given[s.ID] && !last.Passed(s) })
+	finished := slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool {
+		return here.Learner && !given[s.ID] && !last.Finished[s.ID] && !last.Passed(s)
+	})
 	if len(finished) == 0 {
 		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s", stages[0].ID)
 	}
@@ -210,8 +215,8 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 		replay = "make replay FILE=" + failed.Traces[i]
 	}
 	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n\n", h.Stage, failed.Test, failed.Outcome,
-		strings.TrimSpace(failed.Message), strings.Join(h.stage.Files(), " or "))
-	fmt.Fprintf(out, "  go there           cd %s\n", h.scratch.Root)
+		report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines), strings.Join(h.stage.Files(), " or "))
+	fmt.Fprintf(out, "  go there first     cd %s    (the paths and commands above work there)\n", h.scratch.Root)
 	fmt.Fprintf(out, "  replay the run     %s\n", replay)
 	fmt.Fprintf(out, "  check your repair  make hunt\n")
 	fmt.Fprintf(out, "  a hint             make project%s    (the names of the other tests that fail)\n", h.Stage)

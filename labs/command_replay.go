@@ -23,6 +23,7 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
 	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -227,15 +228,16 @@ func (k *failedRun) gradedTest(ctx context.Context, w io.Writer, here *workspace
 		args = []string{"-seed=" + strconv.FormatUint(k.seed, 10)}
 	}
 	result := tests.Run(ctx, t, args...)
-	if result.Output != "" {
-		fmt.Fprintln(w, result.Output)
-	}
 	if result.Outcome == grade.Passed {
+		fmt.Fprintln(w, result.Output)
 		fmt.Fprintf(w, "\n%s %s: passed\n", k.stage.ID, k.test)
 		return nil
 	}
-	head, _, _ := strings.Cut(result.Message, "\n")
-	fmt.Fprintf(w, "\n%s %s: %s: %s\n", k.stage.ID, k.test, result.Outcome, head)
+	fmt.Fprintf(w, "%s %s: %s: %s\n", k.stage.ID, k.test, result.Outcome,
+		report.Shorten(result.Message, report.ScreenLines-report.TrailerLines))
+	if file := saveOutput(here.Root, k.stage.ID, t.Name, result.Output); file != "" {
+		fmt.Fprintln(w, "output:", file)
+	}
 	return errSilent
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -40,7 +41,9 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 				return err
 			}
 			if !r.Passed() {
-				printNextSteps(cmd, r)
+				if here.Learner {
+					printNextSteps(cmd, r)
+				}
 				return errSilent
 			}
 			if here.Learner && f.run == "" {
@@ -70,16 +73,20 @@ func printNextStage(out io.Writer, done course.Stage) {
 	}
 }
 
-// printNextSteps prints the next steps for the first test that did not pass.
+// printNextSteps prints the next steps for the first stage that did not pass. They are commands of
+// a workspace.
 func printNextSteps(cmd *cobra.Command, r *grade.Report) {
-	for s, t := range r.Each {
-		if t.Outcome == grade.Passed || t.Outcome == grade.NotRun {
+	for _, s := range r.Stages {
+		if s.Passed() || len(s.Tests) == 0 {
 			continue
 		}
+		t := report.MostTelling(s.Tests)
 		out := cmd.OutOrStdout()
 		fmt.Fprintf(out, "\n  the exercise       make read STAGE=%s\n", s.Stage.ID)
-		if s.BuildError == "" {
+		if t.Outcome == grade.NotImplemented { // a failure has printed this command
 			fmt.Fprintf(out, "  one test alone     %s\n", t.Replay)
+		}
+		if s.BuildError == "" {
 			fmt.Fprintf(out, "  in a debugger      make debug %s\n", debugArguments(s.Stage, t.Test))
 		}
 		fmt.Fprintf(out, "  on every save      make watch STAGE=%s\n", s.Stage.ID)

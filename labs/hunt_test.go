@@ -10,6 +10,7 @@ import (
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/report"
 	"tinykv/labs/internal/workspace"
 )
 
@@ -44,7 +45,10 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	_, err = typed(t, huntCommand(), "", stage.ID)
 	assert.ErrorContains(t, err, "finish the stage first")
 
-	markComplete(t, stage)
+	last, err := report.ReadLast(".")
+	require.NoError(t, err)
+	last.Finished[stage.ID] = true // and no test passes now, as after a mistake that a handout asks for
+	require.NoError(t, last.Write("."))
 	run, err := typed(t, huntCommand(), "", stage.ID, "--seed", "1")
 	require.NoError(t, err, run)
 	t.Log(run)

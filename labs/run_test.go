@@ -59,9 +59,10 @@ func TestNone(t *testing.T) {
 	}
 }
 
-// TestSlow waits as long as the file named by SLOW is there.
+// TestSlow waits as long as the file named by SLOW is there. A second file says that it has begun.
 func TestSlow(t *testing.T) {
 	for os.Getenv("SLOW") != "" {
+		os.WriteFile(os.Getenv("SLOW")+".began", nil, 0o644)
 		if _, err := os.Stat(os.Getenv("SLOW")); err != nil {
 			break
 		}
@@ -316,7 +317,10 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &syncBuffer{}
 	go func() { // the first two have ended when the third is running
-		for !strings.Contains(out.String(), "TestNone") && ctx.Err() == nil {
+		for ctx.Err() == nil {
+			if _, err := os.Stat(slow + ".began"); err == nil {
+				break
+			}
 			time.Sleep(time.Millisecond)
 		}
 		cancel()

@@ -82,7 +82,7 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 		for _, kept := range e.traces {
 			text = strings.ReplaceAll(text, filepath.Join(temp, traceDir, path.Base(kept)), kept)
 		}
-		return strings.ReplaceAll(text, temp, "$TMPDIR")
+		return dropLostTraces(strings.ReplaceAll(text, temp, "$TMPDIR"))
 	})
 	return e
 }
@@ -124,8 +124,15 @@ const (
 	maxTraces     = 16
 )
 
-// traceEndings are the extensions of the files to keep: a trace and its visualization.
-var traceEndings = []string{".trace", ".html"}
+// traceEndings are the extensions of the files to keep: a trace, its visualization, and details.
+var traceEndings = []string{".trace", ".html", ".txt"}
+
+// dropLostTraces removes the lines that name a trace which was not kept. That file is gone.
+func dropLostTraces(text string) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool {
+		return strings.Contains(line, "$TMPDIR/"+traceDir+"/")
+	}), "\n")
+}
 
 // keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the root of the tree.
 func keepTraces(opts Options, temp string) (kept []string) {

@@ -16,7 +16,7 @@ const (
 	outputTailBytes = 64 << 10  // kept of its end
 	lineBytes       = 16 << 10  // a longer line counts as several
 	maxBlocks       = 64        // log messages that are kept as possible reasons of a failure
-	maxBlockBytes   = 16 << 10
+	maxBlockBytes   = 64 << 10
 	maxReplays      = 8
 	framing         = '\x16' // marks lines of the testing package, in the mode that test2json reads
 )

@@ -24,6 +24,9 @@ const lastFormat = 1
 type Last struct {
 	Format int                            `json:"format"`
 	Tests  map[string]map[string]LastTest `json:"tests"` // by stage and name
+	// Finished has the stages whose tests have all passed at some time. A later failure leaves it
+	// as it is, because the handouts ask the learner to make mistakes on purpose.
+	Finished map[string]bool `json:"finished"`
 }
 
 // LastTest is the last result of a test.
@@ -49,6 +52,9 @@ func ReadLast(root string) (*Last, error) {
 	if last.Tests == nil {
 		last.Tests = map[string]map[string]LastTest{}
 	}
+	if last.Finished == nil {
+		last.Finished = map[string]bool{}
+	}
 	return last, nil
 }
 
@@ -65,6 +71,11 @@ func (l *Last) Add(r *grade.Report, sources map[string]string, now time.Time) {
 		l.Tests[t.Stage][t.Test] = LastTest{
 			Points: t.Points, MaxPoints: t.MaxPoints, Outcome: t.Outcome, Seconds: seconds(t.Duration),
 			Sources: sources[t.Stage], At: now.UTC().Truncate(time.Second),
+		}
+	}
+	for _, s := range r.Stages {
+		if !s.Hidden && l.Passed(s.Stage) {
+			l.Finished[s.Stage.ID] = true
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// Progress: the output while tests run. Results appear in the order of the course, each as soon as all before it are
+// Progress: the output while tests run. Stages appear in the order of the course, each as soon as its results are
 // known. On a terminal, a last line shows what is running.
 
 package report
@@ -19,10 +19,8 @@ import (
 const (
 	liveEvery   = 100 * time.Millisecond // between two updates of the last line
 	liveColumns = 78                     // the default width of a terminal
-	maxColumns  = 200                    // of a line of a message
-	messageHead = 6                      // lines at the beginning of a failure
-	messageTail = 8                      // lines at its end; the rest is in the file with the output
-	maxReports  = 5                      // failures that are shown in full: later ones often have the same cause
+	maxColumns  = 400                    // of a line of a message
+	margin      = "      "               // before the lines below a row
 	buildLines  = 20                     // of the compiler's messages
 	// widths of the mark and of the points in a row
 	markColumns, pointsColumns = 4, 8
@@ -32,7 +30,7 @@ const (
 // ProgressOptions configure the output.
 type ProgressOptions struct {
 	Live    bool // w is a terminal: update the last line
-	Verbose bool // print everything that a failing test printed
+	Verbose bool // print each test, and everything that a failing test printed
 	// Saved stores the output of a failing test and returns the file's name; may be nil.
 	Saved func(stage, test string, r grade.TestResult) (path string)
 	// First selects the tests that are shown first, like grade.Options.First; may be nil.
@@ -48,10 +46,9 @@ type Progress struct {
 
 	mu      sync.Mutex // guards the fields below, and w
 	w       io.Writer
-	rows    []row
-	printed int               // rows[:printed] have been printed
-	reports int               // failures that have been shown
-	heading string            // the stage of the last heading
+	waiting []*section        // the stages that have not been printed
+	tests   int               // how many tests the run has
+	ended   int               // how many of them have a result
 	failed  map[string]string // by stage, the compiler's messages
 	hangs   map[string]string // by stage, why the program hangs before its first test
 	running []string
@@ -61,11 +58,22 @@ type Progress struct {
 	stopped sync.WaitGroup
 }
 
-// row is a test, in the order of the report.
-type row struct {
-	stage  course.Stage
-	test   string
-	result *grade.TestResult
+// section is a stage with its selected tests, in the order of the output.
+type section struct {
+	stage   course.Stage
+	results []grade.TestResult // without an outcome until the test has ended
+}
+
+func (s *section) record(result grade.TestResult) {
+	for i, t := range s.results {
+		if s.stage.ID == result.Stage && t.Test == result.Test {
+			s.results[i] = result
+		}
+	}
+}
+
+func (s *section) complete() bool {
+	return !slices.ContainsFunc(s.results, func(t grade.TestResult) bool { return t.Outcome == "" })
 }
 
 // NewProgress begins the output of a run over the tests that selected returns true for; nil selects all.
@@ -75,27 +83,22 @@ func NewProgress(w io.Writer, stages []course.Stage, selected func(string) bool,
 		began: time.Now(), stop: make(chan struct{}),
 	}
 	for _, s := range stages {
+		var first, rest []grade.TestResult
 		for _, t := range s.Tests {
-			if selected == nil || selected(t.Name) {
-				p.rows = append(p.rows, row{stage: s, test: t.Name})
+			if selected != nil && !selected(t.Name) {
+				continue
 			}
+			if opts.First != nil && opts.First(s.ID, t.Name) {
+				first = append(first, grade.TestResult{Test: t.Name})
+			} else {
+				rest = append(rest, grade.TestResult{Test: t.Name})
+			}
+			p.tests++
+			p.nameColumns = max(p.nameColumns, len(t.Name))
 		}
-	}
-	for _, r := range p.rows {
-		p.nameColumns = max(p.nameColumns, len(r.test))
+		p.waiting = append(p.waiting, &section{stage: s, results: append(first, rest...)})
 	}
 	p.columns = Columns(w) - markColumns - p.nameColumns - pointsColumns
-	if opts.First != nil {
-		slices.SortStableFunc(p.rows, func(a, b row) int {
-			switch first := opts.First(a.stage.ID, a.test); {
-			case first == opts.First(b.stage.ID, b.test):
-				return 0
-			case first:
-				return -1
-			}
-			return 1
-		})
-	}
 	if opts.Live {
 		p.stopped.Go(p.redraw)
 	}
@@ -147,14 +150,14 @@ func (p *Progress) done(r *grade.TestResult) {
 			break
 		}
 	}
-	for i := range p.rows {
-		if p.rows[i].stage.ID == r.Stage && p.rows[i].test == r.Test {
-			p.rows[i].result = r
-		}
+	p.ended++
+	for _, s := range p.waiting {
+		s.record(*r)
 	}
-	for p.printed < len(p.rows) && p.rows[p.printed].result != nil {
-		p.print(p.rows[p.printed])
-		p.printed++
+	// The last stage waits for Finish, which knows how many lines the summary needs.
+	for len(p.waiting) > 1 && p.waiting[0].complete() {
+		p.print(p.waiting[0], ScreenLines-TrailerLines)
+		p.waiting = p.waiting[1:]
 	}
 }
 
@@ -168,28 +171,28 @@ func (p *Progress) Finish(r *grade.Report) {
 	p.opts.Live = false
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	results := map[string]grade.TestResult{}
-	for s, t := range r.Each {
-		results[s.Stage.ID+" "+t.Test] = t
-		if s.BuildError != "" {
-			p.failed[s.Stage.ID] = s.BuildError
-		}
-		if s.Hang != "" {
-			p.hangs[s.Stage.ID] = s.Hang
-		}
-	}
 	notRun := 0
-	for ; p.printed < len(p.rows); p.printed++ {
-		next := p.rows[p.printed]
-		result, ok := results[next.stage.ID+" "+next.test]
-		switch {
-		case ok && result.Outcome == grade.NotRun:
-			notRun++
-		case ok:
-			next.result = &result
-			p.print(next)
+	for s, t := range r.Each {
+		p.failed[s.Stage.ID], p.hangs[s.Stage.ID] = s.BuildError, s.Hang
+		for _, waiting := range p.waiting {
+			waiting.record(t)
 		}
 	}
+	lines := ScreenLines - TrailerLines
+	if len(r.Stages) == 1 {
+		var summary strings.Builder
+		_ = Summary(&summary, r) // a Builder has no errors
+		lines -= strings.Count(summary.String(), "\n")
+	}
+	for _, s := range p.waiting {
+		p.print(s, lines)
+		for _, t := range s.results {
+			if t.Outcome == grade.NotRun {
+				notRun++
+			}
+		}
+	}
+	p.waiting = nil
 	if notRun > 0 {
 		fmt.Fprintf(p.w, "  %s %s not run\n", p.style.mark(grade.NotRun), plural(notRun, "test"))
 	}
@@ -204,7 +207,7 @@ func (p *Progress) live() {
 	if now == "" {
 		now = strings.Join(p.running, ", ")
 	}
-	line := []rune(fmt.Sprintf("  %d/%d  %s  %s", p.printed, len(p.rows),
+	line := []rune(fmt.Sprintf("  %d/%d  %s  %s", p.ended, p.tests,
 		shortTime(time.Since(p.began).Truncate(liveEvery)), now))
 	if len(line) > liveColumns {
 		line = append(line[:liveColumns-1], '…')
@@ -212,23 +215,32 @@ func (p *Progress) live() {
 	io.WriteString(p.w, clearLine+p.style.faint.Render(string(line)))
 }
 
-// print prints a result.
-func (p *Progress) print(r row) {
+// print prints the tests of a stage that have ended. If some have failed, it prints at most the
+// given number of lines.
+func (p *Progress) print(s *section, lines int) {
+	results := slices.DeleteFunc(slices.Clone(s.results), func(t grade.TestResult) bool {
+		return t.Outcome == "" || t.Outcome == grade.NotRun
+	})
+	if len(results) == 0 {
+		return
+	}
 	var b strings.Builder
 	if p.opts.Live {
 		b.WriteString(clearLine)
 	}
-	if p.heading != r.stage.ID {
-		p.heading = r.stage.ID
-		fmt.Fprintf(&b, "%s  %s\n", p.style.bold.Render(r.stage.ID), r.stage.Title)
-		p.printTrouble(&b, "it does not compile", p.failed[r.stage.ID])
-		p.printTrouble(&b, "it never gets to a test", p.hangs[r.stage.ID])
-	}
-	switch { // what applies to the whole stage is printed once
-	case p.failed[r.stage.ID] != "" && r.result.Outcome == grade.NotBuilt:
-	case p.hangs[r.stage.ID] != "" && r.result.Outcome == grade.NeverBegan:
-	default:
-		p.printTest(&b, *r.result)
+	id := s.stage.ID
+	fmt.Fprintf(&b, "%s  %s\n", p.style.bold.Render(id), s.stage.Title)
+	p.printTrouble(&b, "it does not compile", p.failed[id])
+	p.printTrouble(&b, "it never gets to a test", p.hangs[id])
+	results = slices.DeleteFunc(results, func(t grade.TestResult) bool { // their reason is printed once
+		return p.failed[id] != "" && t.Outcome == grade.NotBuilt || p.hangs[id] != "" && t.Outcome == grade.NeverBegan
+	})
+	if slices.ContainsFunc(results, hasFailed) && !p.opts.Verbose {
+		p.printFailures(&b, results, lines)
+	} else {
+		for _, t := range results {
+			p.printTest(&b, t, lines)
+		}
 	}
 	io.WriteString(p.w, b.String())
 }
@@ -241,7 +253,8 @@ func (p *Progress) printTrouble(b *strings.Builder, what, message string) {
 	}
 }
 
-func (p *Progress) printTest(b *strings.Builder, t grade.TestResult) {
+// printTest prints the row of a test, and its failure with a message of at most the given lines.
+func (p *Progress) printTest(b *strings.Builder, t grade.TestResult, lines int) {
 	points := fmt.Sprintf("%d/%d", t.Points, t.MaxPoints)
 	if t.Outcome == grade.NotImplemented {
 		// One line is enough: at first all tests look like this.
@@ -254,33 +267,31 @@ func (p *Progress) printTest(b *strings.Builder, t grade.TestResult) {
 	}
 	fmt.Fprintf(b, "  %s %-*s %5s  %s\n", p.style.mark(t.Outcome), p.nameColumns, t.Test, points,
 		p.style.faint.Render(fmt.Sprintf("%7s", shortTime(t.Duration))))
-	if t.Outcome == grade.Passed || t.Outcome == grade.NotRun {
+	if t.Outcome == grade.Passed {
 		return
 	}
 	message := t.Message
 	if t.Outcome != grade.Failed && t.Outcome != grade.NotBuilt {
 		message = string(t.Outcome) + ": " + message
 	}
-	p.reports++
-	brief := p.reports > maxReports && !p.opts.Verbose
-	if brief {
-		message, _, _ = strings.Cut(message, "\n")
-	}
-	b.WriteString(indent(fold(message, messageHead, messageTail), "      ") + "\n")
+	b.WriteString(indent(Shorten(message, lines), margin) + "\n")
 	faint := func(label, text string) {
-		fmt.Fprintf(b, "      %s %s\n", p.style.faint.Render(label), text)
+		fmt.Fprintf(b, "%s%s %s\n", margin, p.style.faint.Render(label), text)
 	}
-	if !brief {
-		printReplays(t, faint)
+	printReplays(t, faint)
+	if p.opts.Verbose && t.Output != "" {
+		b.WriteString(indent(t.Output, margin+"| ") + "\n")
+	} else if path := p.save(t); path != "" {
+		faint("output:", path)
 	}
-	switch {
-	case p.opts.Verbose && t.Output != "":
-		b.WriteString(indent(t.Output, "      | ") + "\n")
-	case p.opts.Saved != nil && t.Output != "":
-		if path := p.opts.Saved(t.Stage, t.Test, t); path != "" {
-			faint("output:", path)
-		}
+}
+
+// save stores the output of a failed test, and returns the file's name or "".
+func (p *Progress) save(t grade.TestResult) string {
+	if p.opts.Saved == nil || t.Output == "" {
+		return ""
 	}
+	return p.opts.Saved(t.Stage, t.Test, t)
 }
 
 func printReplays(t grade.TestResult, faint func(label, text string)) {

@@ -2,8 +2,10 @@ package report_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,49 +25,97 @@ var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
 	{Name: "TestBoom", Points: 1}, {Name: "TestNever", Points: 3}}}}
 
 const plainProgress = `1a  The engine
-  ✓ TestRight   5/5   0.12 s
+  ✓ 1 test passed
+  ○ 1 test not implemented
   ✗ TestWrong   0/4   0.12 s
       got <nil> & 3
       want 4
       at labs/tests/1a/get_test.go:12
       replay: make project1a RUN=TestWrong SEED=7
       output: out/1a/TestWrong
-  ○ TestHole    0/2  not implemented: Engine.Write in kv/engine/badger/write.go
-  ✗ TestLate    0/1   0.12 s
-      timed out: still running after 10s, so it was stopped
-      again:  make project1a RUN=TestLate
-      or:     go test -count=1 -run '^TestLate$' ./labs/tests/1a
-      output: out/1a/TestLate
-  ✗ TestBoom    0/1   0.12 s
-      crashed: panic: boom
-      again:  make project1a RUN=TestBoom
-      or:     go test -count=1 -run '^TestBoom$' ./labs/tests/1a
-      output: out/1a/TestBoom
-  · 1 test not run
+  ✗ 2 more tests failed, perhaps for the same reason:
+      TestLate TestBoom
 `
 
-// The results arrive in another order. Each is printed as soon as all before it are known.
+// The results arrive in another order. A stage is printed as soon as its results are known.
 func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	r := sample()
 	var out bytes.Buffer
-	p := report.NewProgress(&out, shown, nil, report.ProgressOptions{
-		Saved: func(stage, test string, _ grade.TestResult) string { return "out/" + stage + "/" + test },
-	})
-	p.Observe(grade.Event{Stage: "1a", Building: true})
-	p.Observe(grade.Event{Stage: "1a", Built: true})
+	var saved []string
+	p := report.NewProgress(&out, append(shown, course.Stage{ID: "1z"}), func(test string) bool { return test != "TestNever" },
+		report.ProgressOptions{Saved: func(stage, test string, _ grade.TestResult) string {
+			saved = append(saved, test)
+			return "out/" + stage + "/" + test
+		}})
 	for _, i := range []int{1, 0, 4, 2, 3} {
+		assert.Empty(t, out.String())
 		result := r.Stages[0].Tests[i]
 		p.Observe(grade.Event{Stage: "1a", Started: result.Test})
 		p.Observe(grade.Event{Stage: "1a", Done: &result})
-		if i == 1 {
-			assert.LessOrEqual(t, out.Len(), 0, "TestWrong is shown before TestRight, which comes first:\n%s", out.String())
-		}
-		if i == 0 {
-			assert.Contains(t, out.String(), "TestWrong", "TestRight and TestWrong are known and not shown")
+	}
+	assert.Equal(t, plainProgress, out.String())
+	assert.ElementsMatch(t, []string{"TestWrong", "TestLate", "TestBoom"}, saved)
+}
+
+// printed returns the output of a run of one stage with these results.
+func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestResult) string {
+	stage := course.Stage{ID: "1a"}
+	for i := range results {
+		results[i].Stage, results[i].Test = "1a", fmt.Sprintf("TestWithANameOfUsualLength%02d", i)
+		results[i].Replay = "make project1a RUN=" + results[i].Test
+		stage.Tests = append(stage.Tests, course.Test{Name: results[i].Test})
+	}
+	r := &grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: results}}}
+	var out bytes.Buffer
+	report.NewProgress(&out, []course.Stage{stage}, nil, opts).Finish(r)
+	require.NoError(t, report.Summary(&out, r))
+	return out.String()
+}
+
+func failureOf(lines int) grade.TestResult {
+	return grade.TestResult{Outcome: grade.Failed, Message: "a rule is broken\n" + strings.Repeat("a step\n", lines-2) + "got 3"}
+}
+
+func TestAnyFailingRunFitsTheScreen(t *testing.T) {
+	for _, tests := range []int{1, 2, 21, 99} {
+		for lines := 2; lines < 70; lines++ {
+			out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{failureOf(lines)}, tests)...)
+			require.LessOrEqual(t, strings.Count(out, "\n"), report.ScreenLines-report.TrailerLines, out)
+			require.Equal(t, 1, strings.Count(out, "a rule is broken"), out)
+			require.Contains(t, out, "got 3")
 		}
 	}
-	p.Finish(r)
-	assert.Equal(t, plainProgress, out.String())
+}
+
+func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
+	out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{failureOf(35)}, 21)...)
+	assert.Equal(t, 33, strings.Count(out, "a step"))
+	for i := range 21 {
+		assert.Contains(t, out, fmt.Sprintf("Length%02d", i))
+	}
+}
+
+func TestTimeoutsAndLongFailuresGiveWayToAShortOne(t *testing.T) {
+	out := printed(t, report.ProgressOptions{}, grade.TestResult{Outcome: grade.TimedOut}, failureOf(90), failureOf(5), failureOf(3))
+	assert.Contains(t, out, "✗ TestWithANameOfUsualLength02")
+}
+
+func TestVerboseRunShowsEachFailure(t *testing.T) {
+	out := printed(t, report.ProgressOptions{Verbose: true}, failureOf(3), failureOf(3))
+	assert.Equal(t, 2, strings.Count(out, "a rule is broken"))
+}
+
+func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
+	root := t.TempDir()
+	stage := course.Stage{ID: "1a", Tests: []course.Test{{Name: "TestGet"}}}
+	for i, outcome := range []grade.Outcome{grade.Failed, grade.Passed, grade.Failed} {
+		last, err := report.ReadLast(root)
+		require.NoError(t, err)
+		results := []grade.TestResult{{Stage: "1a", Test: "TestGet", Outcome: outcome}}
+		last.Add(&grade.Report{Stages: []grade.StageResult{{Stage: stage, Tests: results}}}, nil, time.Unix(1, 0))
+		assert.Equal(t, i > 0, last.Finished["1a"])
+		require.NoError(t, last.Write(root))
+	}
 }
 
 // The output is not a terminal, which counts as 80 columns.
@@ -100,23 +150,9 @@ func TestProgressShowsFirstTestsFirst(t *testing.T) {
 		First: func(_, test string) bool { return test == "TestBoom" },
 	})
 	p.Finish(r)
-	boom, right := strings.Index(out.String(), "TestBoom"), strings.Index(out.String(), "TestRight")
+	boom, wrong := strings.Index(out.String(), "TestBoom"), strings.Index(out.String(), "TestWrong")
 	assert.GreaterOrEqual(t, boom, 0, "TestBoom failed the last time and is not shown first:\n%s", out.String())
-	assert.LessOrEqual(t, boom, right, "TestBoom failed the last time and is not shown first:\n%s", out.String())
-}
-
-func TestLaterFailuresAreBrief(t *testing.T) {
-	stage := course.Stage{ID: "1a"}
-	result := grade.StageResult{Stage: stage}
-	for i := range 7 {
-		name := "Test" + string(rune('A'+i))
-		stage.Tests = append(stage.Tests, course.Test{Name: name, Points: 1})
-		result.Tests = append(result.Tests, grade.TestResult{Stage: "1a", Test: name, Outcome: grade.Failed, Message: "a rule is broken\ngot 3"})
-	}
-	var out bytes.Buffer
-	report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{}).Finish(&grade.Report{Stages: []grade.StageResult{result}})
-	assert.Equal(t, 7, strings.Count(out.String(), "a rule is broken"))
-	assert.Equal(t, 5, strings.Count(out.String(), "got 3"))
+	assert.LessOrEqual(t, boom, wrong, "TestBoom failed the last time and is not shown first:\n%s", out.String())
 }
 
 func TestFinishRemovesTheLastLine(t *testing.T) {

@@ -70,7 +70,7 @@ func Wrap(text string, columns int) []string {
 
 // Note writes a notice, wrapped to the width of w.
 func Note(w io.Writer, text string) error {
-	const mark, margin = "note: ", "      "
+	const mark = "note: "
 	lines := Wrap(text, Columns(w)-len(margin))
 	_, err := fmt.Fprintln(w, newStyle(w).todo.Render(strings.TrimSpace(mark))+" "+strings.Join(lines, "\n"+margin))
 	return err
@@ -114,8 +114,7 @@ func indent(text, prefix string) string {
 	return prefix + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n"+prefix)
 }
 
-// fold keeps the beginning and the end of a text. In a failure, these contain the violated rule, and what was expected
-// and observed.
+// fold keeps the beginning and the end of a text, and cuts long lines.
 func fold(text string, head, tail int) string {
 	all := strings.Split(text, "\n")
 	for i, line := range all {

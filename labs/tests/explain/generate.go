@@ -12,8 +12,9 @@ import (
 	"testing"
 )
 
-// maxReportLines limits the report of a generated case. The grader adds a few lines.
-const maxReportLines = 50
+// maxReportLines limits the report of a generated case. The grader shows what fits the screen, and
+// saves the whole report in a file.
+const maxReportLines = 300
 
 // Generate runs test once for each of n seeds (see Seeds). The test draws its inputs from c, and uses c in place of t:
 //
@@ -59,8 +60,9 @@ func Cases(n int) int {
 	return n
 }
 
-// Cite fails a check that several stages share. ids lists the rules that demand it, such as "2aa.2 2ac.5". The failure names the
-// first one that is among the stage's rules. If there is none, it names the stage's last rule, and a note has the others.
+// Cite fails a check that several stages share. ids lists the rules that demand it, such as
+// "2aa.2 2ac.5". The failure names the first one that is among the stage's rules. If there is none,
+// it names no rule of the stage, since the code may keep them all.
 func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	t.Helper()
 	for id := range strings.FieldsSeq(ids) {
@@ -70,9 +72,9 @@ func Cite(t testing.TB, rules []Rule, ids, did, want, got string) {
 	}
 	note := ""
 	if ids != "" {
-		note = "other handouts state this as INV-" + strings.ReplaceAll(ids, " ", ", INV-")
+		note = "the handouts have related rules: INV-" + strings.ReplaceAll(ids, " ", ", INV-")
 	}
-	rules[len(rules)-1].Broken(t, did, want, got, note)
+	t.Fatal(message("The code does not do what the contracts say.", did, want, got, note))
 }
 
 // report cuts the middle out of a long failure, and adds the replay command.

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -95,4 +96,17 @@ func TestUnchangedNoticesWrites(t *testing.T) {
 		})
 		require.Equal(t, name != "none", failed, name)
 	}
+}
+
+func TestFailureNamesOnlyARuleThatIsBroken(t *testing.T) {
+	rules := []Rule{{ID: "INV-2ab.1"}, {ID: "INV-2ab.2"}}
+	failure := func(test func(*Case)) string {
+		c := &Case{TB: t}
+		require.True(t, c.fails(test))
+		return c.failure
+	}
+	require.Contains(t, failure(func(c *Case) { Cite(c, rules, "2aa.7 2ab.1", "", "", "") }), "INV-2ab.1 is broken")
+	require.NotContains(t, failure(func(c *Case) { Cite(c, rules, "2aa.7", "", "", "") }), "INV-2ab")
+	require.NotContains(t, failure(func(c *Case) { rules[0].Interrupted(c, "It hangs", "", "", "") }), "INV-2ab")
+	require.NotContains(t, failure(func(c *Case) { (&History{T: c, Rule: rules[0]}).Must("Open", io.EOF) }), "INV-2ab")
 }

@@ -39,15 +39,22 @@ func (h *History) Check(ok bool, want, format string, args ...any) {
 	if ok {
 		return
 	}
+	h.Rule.Broken(h.T, h.done(), want, fmt.Sprintf(format, args...), h.Notes...)
+}
+
+// done returns the last steps, one on each line.
+func (h *History) done() string {
 	steps := h.list
 	if n := len(steps); n > lastSteps {
 		steps = slices.Concat([]string{fmt.Sprintf("(%d earlier steps)", n-lastSteps)}, steps[n-lastSteps:])
 	}
-	h.Rule.Broken(h.T, strings.Join(steps, "\n"), want, fmt.Sprintf(format, args...), h.Notes...)
+	return strings.Join(steps, "\n")
 }
 
 // Must ends the test if an operation failed that the test relies on.
 func (h *History) Must(what string, err error) {
 	h.T.Helper()
-	h.Check(err == nil, what+" succeeds", "%s", Error(err))
+	if err != nil {
+		h.T.Fatal(message("A call fails.", h.done(), what+" succeeds", Error(err), h.Notes...))
+	}
 }

@@ -546,7 +546,7 @@ func (n *node) check(ok bool, rules, want string, args ...any) {
 	}
 }
 
-// failf reports the script, and the last effects of the store without its heartbeats.
+// failf reports the script, and the last effects of the store. Heartbeats are among them if the check is about one.
 func (n *node) failf(rules, want, format string, args ...any) {
 	n.report(fmt.Sprint("store ", n.ID), rules, fmt.Sprintf("store %d: %s", n.ID, want), fmt.Sprintf(format, args...))
 }
@@ -555,8 +555,9 @@ func (w *world) report(about, rules, want, got string) {
 	const lastEffects = 10
 	steps := slices.Clone(w.story)
 	if w.Cluster != nil {
+		heartbeats := strings.Contains(strings.ToLower(want+got), "heartbeat")
 		effects := slices.Compact(slices.DeleteFunc(w.Recorded(), func(step string) bool {
-			return strings.Contains(step, ": Heartbeat") || !strings.Contains(step, about)
+			return !heartbeats && strings.Contains(step, ": Heartbeat") || !strings.Contains(step, about)
 		}))
 		for _, step := range effects[max(0, len(effects)-lastEffects):] {
 			steps = append(steps, "    "+step)

@@ -265,8 +265,17 @@ func (c *Cluster) Check(ok bool, want, format string, args ...any) {
 func (c *Cluster) Must(what string, err error) {
 	c.T.Helper()
 	if err != nil {
-		c.Fail(what+" succeeds", "error: %v", err)
+		c.interrupt("A call fails", what+" succeeds", "error: "+err.Error())
 	}
+}
+
+// interrupt ends a test that can't continue. The code may keep the test's rule, so that is not cited.
+func (c *Cluster) interrupt(what, want, got string) {
+	c.T.Helper()
+	if c.Rule == nil {
+		c.T.Fatalf("%s\nexpected: %s\ngot:      %s", what, want, got)
+	}
+	c.Rule.Interrupted(c.T, what, history(c.steps, want+" "+got), want, got)
 }
 
 // String describes every store.

@@ -66,13 +66,8 @@ func (s *Store) stopped(err error) {
 		return
 	}
 	s.Cluster.Logf("store %d stops with an error: %v", s.ID, err)
-	switch {
-	case s.MayFail:
-	case s.Cluster.Rule == nil:
-		s.Cluster.T.Fatalf("store %d stopped: %v", s.ID, err)
-	default:
-		s.Cluster.Rule.Interrupted(s.Cluster.T, fmt.Sprintf("Store %d stopped", s.ID), s.Cluster.History(), "a running store",
-			err.Error())
+	if !s.MayFail {
+		s.Cluster.interrupt(fmt.Sprintf("Store %d stopped", s.ID), "a running store", err.Error())
 	}
 }
 

@@ -21,7 +21,8 @@ func (c *Cluster) Run() {
 			return
 		}
 	}
-	c.Fail("the stores become idle", "they still have work after %d turns each", maxRounds)
+	c.interrupt("The stores are never idle", "no more work without further input",
+		fmt.Sprintf("they still have work after %d turns each; the last steps repeat", maxRounds))
 }
 
 // Tick lets ticks pass on the given stores, or on all, and calls Run after each.

@@ -1,0 +1,99 @@
+// The results of a stage with failures. One mistake fails many tests, so the output shows the most
+// telling failure whole, and the others by name.
+
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/labs/internal/grade"
+)
+
+// ScreenLines limits the whole output of a failing run of one stage.
+const ScreenLines = 60
+
+const (
+	// TrailerLines is what a command may print after a failure: the next steps, and make's error.
+	TrailerLines = 6
+	// otherLines is what a stage needs beside a message and the names: the heading, two counts, the
+	// failure's row, its commands and its file.
+	otherLines   = 7
+	namesColumns = 100 // of a list of names, unless the terminal is wider
+)
+
+func hasFailed(t grade.TestResult) bool {
+	return t.Outcome != grade.Passed && t.Outcome != grade.NotImplemented && t.Outcome != grade.NotRun
+}
+
+// printFailures prints the results of a stage in at most the given number of lines.
+func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult, lines int) {
+	counts := map[grade.Outcome]int{}
+	for _, t := range results {
+		counts[t.Outcome]++
+	}
+	for _, o := range []grade.Outcome{grade.Passed, grade.NotImplemented} {
+		if counts[o] > 0 {
+			fmt.Fprintf(b, "  %s %s %s\n", p.style.mark(o), plural(counts[o], "test"), o)
+		}
+	}
+	failed := slices.DeleteFunc(slices.Clone(results), func(t grade.TestResult) bool { return !hasFailed(t) })
+	room := lines - otherLines
+	if len(failed) > 1 {
+		room -= 2 // at least one line of names, and their heading
+	}
+	shown := MostTelling(failed)
+	p.printTest(b, shown, room)
+
+	var names []string
+	for _, t := range failed {
+		if t.Test != shown.Test {
+			p.save(t)
+			names = append(names, t.Test)
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(b, "  %s %s failed, perhaps for the same reason:\n", p.style.mark(grade.Failed),
+			plural(len(names), "more test"))
+		p.printNames(b, names, lines-strings.Count(b.String(), "\n"))
+	}
+}
+
+// MostTelling returns the result at which a learner should look first. Among equals that is the
+// first, because the tests of a stage go from single calls to whole clusters. results is not empty.
+func MostTelling(results []grade.TestResult) grade.TestResult {
+	const longMessage = 40 // lines; such a message may not fit the screen
+	rank := func(t grade.TestResult) int {
+		switch {
+		case t.Outcome == grade.Passed || t.Outcome == grade.NotRun:
+			return 4
+		case t.Outcome == grade.NotImplemented:
+			return 3
+		case t.Outcome == grade.TimedOut:
+			return 2
+		case strings.Count(t.Message, "\n") >= longMessage:
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(results, func(a, b grade.TestResult) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
+// printNames prints as many names as fit into the lines.
+func (p *Progress) printNames(b *strings.Builder, names []string, lines int) {
+	columns := max(namesColumns, Columns(p.w)) - len(margin)
+	list := Wrap(strings.Join(names, " "), columns)
+	for shown := len(names) - 1; len(list) > max(lines, 1); shown-- {
+		list = Wrap(fmt.Sprintf("%s and %d others", strings.Join(names[:shown], " "), len(names)-shown), columns)
+	}
+	b.WriteString(indent(strings.Join(list, "\n"), margin) + "\n")
+}
+
+// Shorten returns a failure's message in at most the given number of lines. A longer one keeps its
+// beginning, which names the rule, and its end, which has the last steps and what was expected.
+func Shorten(message string, lines int) string {
+	const head, least = 6, 16
+	return fold(message, head, max(lines, least)-head-1)
+}
