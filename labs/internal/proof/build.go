@@ -1,4 +1,4 @@
-// The checks that compile and run tests: starter, red, first, green.
+// The checks that compile and run tests: starter, red, empty, first, green.
 
 package proof
 
@@ -87,6 +87,24 @@ func checkRed(ctx context.Context, p *prover, s course.Stage) ([]string, error) 
 		}
 		if t.Outcome != grade.NotImplemented {
 			return fmt.Sprintf("%s does not fail at a stub: %s (%s)", t.Test, t.Outcome, oneLine(t.Message))
+		}
+		return ""
+	})
+}
+
+// checkEmpty runs the stage's tests with functions that do nothing. Such code breaks no rule of
+// safety, so a test passes unless it also checks that its scenario was reached.
+func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
+	if s.IsOptimization() {
+		return nil, nil
+	}
+	empty, err := starter.Empty(p.Reference, s)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	return p.runTests(ctx, empty, s, func(t grade.TestResult) string {
+		if t.Points > 0 {
+			return t.Test + " passes with empty functions: let it check that its scenario was reached"
 		}
 		return ""
 	})

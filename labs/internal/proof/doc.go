@@ -10,11 +10,14 @@
 //	starter     once for all stages to check: their packages vet with stubs, and compile with the outlines
 //	red         with stubs for this stage alone, each of its tests fails at a stub; a slow version misses each budget,
 //	            and passes all other tests
+//	empty       with functions that do nothing and return zero values, no test passes; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before
 //	steps       if the handout has a table with a test for each function: each test passes with the functions up to its row
 //	green       on the reference, the stage's tests pass, and measure the figures that the board shows for it
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows
+//	failures    in a workspace with each of three mutants, the failing run prints at most 60 lines; each path in them
+//	            exists, and each command runs and shows the same failure
 //
 // go run ./labs proof 1a --only red runs a single check.
 //

@@ -50,11 +50,13 @@ var checks = []check{
 	{"secret", false, checkSecret},
 	{"starter", false, checkStarter},
 	{"red", true, checkRed},
+	{"empty", true, checkEmpty},
 	{"first", true, checkFirst},
 	{"steps", true, checkSteps},
 	{"green", true, checkGreen},
 	{"commands", true, checkCommands},
 	{"play", true, checkPlay},
+	{"failures", true, checkFailures},
 }
 
 // Checks returns the names of the checks in the order in which they run.

@@ -75,6 +75,7 @@ type breakage struct {
 
 const (
 	code       = "kv/a/a.go"
+	labsMain   = "labs/course.go"
 	doubleCode = "kv/a/double.go"
 	addTest    = "labs/tests/1a/add_test.go"
 	doubleTest = "labs/tests/1b/double_test.go"
@@ -163,6 +164,30 @@ var breakages = map[string]breakage{
 			{File: doubleCode, Old: "// Double returns", New: "// Triple is given.\nfunc Triple(x int) int { return 3 * x }\n\n// Double returns"},
 		},
 		want: []string{"TestAddNothing does not fail at a stub: passed", "TestAdd does not fail at a stub: passed"},
+	},
+	"a test that code without effect passes": {
+		check: "empty", stage: "1a",
+		edits: []overlay.Edit{{File: addTest, Old: "got := a.Add(1, 0); got != 1", New: "got := a.Add(1, 0); got > 1"}},
+		want:  []string{"TestAddNothing passes with empty functions"},
+	},
+	"a failure with a path that leads nowhere, in too many lines": {
+		check: "failures", stage: "1a",
+		edits: []overlay.Edit{
+			{File: labsMain, Old: "fmt.Print(failure)", New: `fmt.Print(failure)
+				if os.Getenv("LABS_MUTANT") == "2" && len(os.Args) == 3 {
+					fmt.Println("details: $TMPDIR/traces/run.txt")
+					for range 60 { fmt.Println() }
+				}`},
+		},
+		want: []string{"off_by_two, make project1a prints 68 lines", "names $TMPDIR/traces/run.txt, which does not exist"},
+	},
+	"a failure with commands that don't help": {
+		check: "failures", stage: "1a",
+		edits: []overlay.Edit{
+			{File: labsMain, Old: "make hint STAGE", New: "make hunch STAGE"},
+			{File: labsMain, Old: `!= "" {`, New: `!= "" && (os.Getenv("LABS_MUTANT") != "3" || len(os.Args) == 3) {`},
+		},
+		want: []string{"prints make hunch STAGE=1a, which fails", `RUN=TestAdd, which does not show "the sum is wrong"`},
 	},
 	"a first test that needs another function": {
 		check: "first", stage: "1b",

@@ -143,6 +143,7 @@ func TestReturnedEntriesNeverChange(t *testing.T) {
 			for hi := lo + 1; hi <= state.Last.Index+1; hi++ {
 				got, err := l.Log.Entries(1, lo, hi, math.MaxUint64)
 				l.Must(fmt.Sprintf("Entries(region 1, %d, %d)", lo, hi), err)
+				l.Check(len(got) > 0, fmt.Sprintf("Entries(region 1, %d, %d) returns entries", lo, hi), "none")
 				copied := slices.Clone(got)
 				for i := range copied {
 					copied[i].Data = bytes.Clone(copied[i].Data)
@@ -224,6 +225,7 @@ func TestTermsOfTruncatedAndLastNeedNoRead(t *testing.T) {
 	l.CheckTerm(1, 9, 8)
 	l.Check(l.Engine.Snapshots == 0, "Term returns the terms of Truncated and Last from memory",
 		"the engine serves them: %d snapshots", l.Engine.Snapshots)
+	l.CheckTerm(1, 8, 7) // only the engine has this one
 }
 
 func TestCacheIsBounded(t *testing.T) {

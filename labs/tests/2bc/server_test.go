@@ -110,7 +110,9 @@ func (s *server) check(ok bool, want, format string, args ...any) {
 
 func (s *server) must(err error) {
 	s.t.Helper()
-	s.check(err == nil, "the step succeeds", "error: %v", err)
+	if err != nil {
+		s.rule.Interrupted(s.t, "A call fails", strings.Join(s.steps, "\n"), "no error", explain.Error(err))
+	}
 }
 
 func (s *server) clock() time.Duration {

@@ -44,6 +44,9 @@ func compacted(n *node, index uint64) {
 	if err := n.Disk.Compact(index); err != nil {
 		n.Cluster.Brokenf("Compact returns no error: the snapshot covers the entries", "Compact: %v", err)
 	}
+	if first, _ := n.Disk.FirstIndex(); first != index+1 {
+		compacts.Broken(n.Cluster.T, n.Cluster.LastSteps(), fmt.Sprint("the first index ", index+1), fmt.Sprint(first))
+	}
 }
 
 // answersHeartbeats ticks until the next heartbeats, to which the given followers respond. It returns the leader's

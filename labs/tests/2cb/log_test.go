@@ -191,6 +191,7 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 	for index := uint64(6); index <= 14; index++ {
 		l.Compact(1, logtest.At(index, 6))
 	}
+	checkPairsLeft(l, 1)
 	two := l.Append(2, 6, terms(19, 7)...)
 	taken := l.Engine.Snapshots
 	l.CheckEntries(2, 6, 25, math.MaxUint64, two)

@@ -41,18 +41,25 @@ func (f *fixture) logf(format string, args ...any) {
 func (f *fixture) check(ok bool, want, format string, args ...any) {
 	f.t.Helper()
 	if !ok {
-		steps := f.steps
-		if n := len(steps); n > 30 {
-			steps = slices.Concat([]string{fmt.Sprintf("(%d earlier steps)", n-30)}, steps[n-30:])
-		}
-		f.rule.Broken(f.t, strings.Join(steps, "\n"), want, fmt.Sprintf(format, args...))
+		f.rule.Broken(f.t, f.done(), want, fmt.Sprintf(format, args...))
 	}
+}
+
+// done returns the last steps, one on each line.
+func (f *fixture) done() string {
+	steps := f.steps
+	if n := len(steps); n > 30 {
+		steps = slices.Concat([]string{fmt.Sprintf("(%d earlier steps)", n-30)}, steps[n-30:])
+	}
+	return strings.Join(steps, "\n")
 }
 
 // must ends the test if an operation fails that the test relies on.
 func (f *fixture) must(what string, err error) {
 	f.t.Helper()
-	f.check(err == nil, what+" succeeds", "%s", explain.Error(err))
+	if err != nil {
+		f.rule.Interrupted(f.t, "A call fails", f.done(), what+" succeeds", explain.Error(err))
+	}
 }
 
 // testRange is the region's range.

@@ -46,6 +46,7 @@ func TestNoLeaseWithoutLeaseMode(t *testing.T) {
 	p := c.Elect(1)
 	c.Tick(2)
 	c.Check(!p.InLease() && !readsAlone(p, 1), "with ReadQuorum each read waits for a quorum", "InLease is %v", p.InLease())
+	newLeaseCluster(t) // the same steps give a lease in the other mode
 }
 
 // A new configuration needs a quorum of its own.
@@ -155,6 +156,9 @@ func TestRemovedLeaderDropsProposals(t *testing.T) {
 	dropsProposals(p)
 	c.Tick(5)
 	dropsProposals(p)
+	c.Heal()
+	c.Tick(12)
+	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow for its successor", "none")
 }
 
 // The successor must have the whole log. A voter that lags first receives the missing entries.
@@ -268,6 +272,9 @@ func TestVotingLeaderDoesNotTransfer(t *testing.T) {
 	leads(c, 1, term)
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) == 0, "no TimeoutNow", "%d of them",
 		len(c.SentOf(raft.MsgTimeoutNow)))
+	removeLeader(c, p)
+	c.Tick(2)
+	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow, now that the leader has no vote", "none")
 }
 
 var rules = map[string]string{"": safety.Headline()}

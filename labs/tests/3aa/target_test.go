@@ -76,6 +76,7 @@ func TestTimeoutNowNeedsFollower(t *testing.T) {
 	asked = find(n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5}), raft.MsgVote)
 	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the node doesn't know the leader of term 5",
 		"%d vote requests, term %d", len(asked), n.Term())
+	obeys(c, 1)
 }
 
 // A node that isn't a member yet has no vote and doesn't campaign.
@@ -88,6 +89,7 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
 	c.Check(n.Role() == raft.StateFollower && n.Term() == 5, "node 9 follows in term 5", "it is a %v in term %d",
 		n.Role(), n.Term())
+	obeys(c, 1)
 }
 
 // The change that the node has to apply first may take away its vote. It may campaign later, if the others need it.
@@ -99,6 +101,7 @@ func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
 	asked := find(n.Drain(), raft.MsgVote)
 	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the change removes node 1", "%d vote requests, term %d", len(asked), n.Term())
+	obeys(c, 3)
 }
 
 // A node with a committed configuration change to apply has an outdated configuration. It campaigns after applying the
@@ -145,4 +148,15 @@ func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 		Entries: []raft.Entry{e}}), raft.MsgVote)
 	c.Check(len(asked) == 0 && n.Term() == 6 && n.Lead() == 3, "node 1 follows node 3, the winner of term 6",
 		"%d vote requests, term %d, follows %d", len(asked), n.Term(), n.Lead())
+	obeys(c, 1)
+}
+
+// obeys checks that a node campaigns once node 2, as the leader of a later term, sends it
+// TimeoutNow. A node that ignores every TimeoutNow would pass the tests of when to ignore one.
+func obeys(c *cluster, id uint64) {
+	c.T.Helper()
+	n := follower(c, id, c.Node(id).Term()+1)
+	asked := find(n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: n.Term()}), raft.MsgVote)
+	c.Rule = overrides
+	c.Check(len(asked) > 0, fmt.Sprintf("node %d campaigns: its leader has sent TimeoutNow", id), "no vote requests")
 }

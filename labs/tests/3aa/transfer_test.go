@@ -161,6 +161,8 @@ func TestProposalsWithoutTransfer(t *testing.T) {
 	c.Check(slices.Equal(p.Payloads(), []string{"a", "b"}), "the leader accepts proposals",
 		"applied %q",
 		p.Payloads())
+	transfer(p, 3)
+	dropsProposals(p)
 }
 
 // An unreachable target blocks proposals for an election timeout at most.
@@ -247,6 +249,7 @@ func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	p.MustPropose("makes node 3 lag")
 	c.Run()
 	transfer(p, 3)
+	dropsProposals(p)
 	transfer(p, 1)
 	p.MustPropose("b")
 	c.Heal()

@@ -141,6 +141,9 @@ func TestImpossibleSplitChangesNothingWhenApplied(t *testing.T) {
 		appendTo(s, raft.Entry{}, splitEntry(c, firstEpoch, tt.regions...), storetest.PutEntry(0, 0, "a", "1"))
 		mustHave(s, `1 ["", end)`)
 		c.Check(s.Get("a") == "1", "store 2 applies the next entry: a=1", "a=%s", s.Get("a"))
+		c.Logf("the log of region 1 has a possible split")
+		appendTo(s, raft.Entry{}, splitEntry(c, firstEpoch, newRegion(9, "g")))
+		c.Check(len(s.Views) == 2, "store 2 has two regions", "%s", s)
 	}
 }
 

@@ -67,6 +67,10 @@ func TestStaleCommitMergeChangesNothing(t *testing.T) {
 		commit(s, 2, takeOver(6))
 		mustHave(s, separate)
 		mustBe(s, first, false)
+		current := takeOver(6)
+		current.Epoch = now
+		commit(s, 2, current)
+		mustHave(s, `2 ["", end)`)
 	}
 }
 
@@ -77,6 +81,7 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	commit(s, 2, takeOver(6))
 	mustHave(s, `1 ["", "b")`)
 	mustBe(s, first, false)
+	mergesOtherwise(t)
 }
 
 // The store doesn't know that entries 6 and 7 are committed, and the source's leader is gone. Entry 8 is not committed: a later
@@ -103,6 +108,7 @@ func TestTargetWaitsForSourceWithoutData(t *testing.T) {
 	c.Run()
 	commit(s, 2, takeOver(9))
 	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0, "region 2 waits, and region 1 commits nothing", "%s", s)
+	mergesOtherwise(t)
 }
 
 // The source is frozen here, but for an earlier merge, which was rolled back (tikv/tikv#6460).
@@ -197,4 +203,14 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 			}
 		})
 	}
+	mergesOtherwise(t)
+}
+
+// mergesOtherwise checks that the same command merges the regions on a store without the test's
+// obstacle. Code that ignores every merge would pass the tests of when a merge has no effect.
+func mergesOtherwise(t *testing.T) {
+	t.Helper()
+	_, s := newFollower(t, covered, 2)
+	commit(s, 2, takeOver(6))
+	mustHave(s, `2 ["", end)`)
 }

@@ -79,6 +79,11 @@ func TestStalePrepareMergeChangesNothing(t *testing.T) {
 	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = []uint64{11, 12} })
 	commit(s, 1, prepare(epoch(2, 2)))
 	mustBe(s, epoch(2, 2), false)
+
+	restartWith(s, 1, func(rec *replica.Record) { rec.ConfState.VotersOutgoing = nil })
+	commit(s, 1, prepare(epoch(2, 2)))
+	s.Cluster.Rule = frozen
+	s.Cluster.Check(record(s, 1).Merging != nil, "a PrepareMerge that is not stale freezes region 1", "%s", s)
 }
 
 func TestEntriesBehindPrepareMergeChangeNothing(t *testing.T) {

@@ -94,4 +94,8 @@ func TestKeyAfterTheLastRegionHasNoPrevious(t *testing.T) {
 	h.Logf(`PreviousRegion("x")`)
 	got, ok := h.PreviousRegion([]byte("x"))
 	h.Check(!ok, "false, because the region of the key is unknown", "region %d", got.Region.ID)
+	h.heartbeat("2 g-. 1/2 21 21 5")
+	h.Logf(`PreviousRegion("x")`)
+	got, _ = h.PreviousRegion([]byte("x"))
+	h.Check(got.Region.ID == 1, "region 1, now that the region of the key is known", "region %d", got.Region.ID)
 }

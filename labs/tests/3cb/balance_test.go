@@ -106,6 +106,7 @@ func TestSilentStoreKeepsItsReplicas(t *testing.T) {
 		_, has := r.Region.PeerOn(1)
 		h.require(cheap, has, fmt.Sprintf("region %d keeps its replica on store 1, which may come back", r.Region.ID), "%v", r.Region.Peers)
 	}
+	requireAction(t)
 }
 
 func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
@@ -236,6 +237,7 @@ func TestLeaderStaysWhileNoOtherReplicaHasTheData(t *testing.T) {
 	h.Drain(r.Leader.StoreID)
 	h.Pass(2 * time.Minute)
 	h.require(safe, h.Regions()[0].Leader == r.Leader, fmt.Sprintf("%v leads, since the others are pending", r.Leader), "%v", h.Regions()[0].Leader)
+	requireAction(t)
 }
 
 func TestBalancedClusterRests(t *testing.T) {
@@ -255,6 +257,7 @@ func TestBalancedClusterRests(t *testing.T) {
 		h.Step()
 	}
 	h.require(rests, h.Moves <= 2 && h.Returns == 0, "at most 2 moves, and none back", "%d moves, %d back", h.Moves, h.Returns)
+	requireAction(t)
 }
 
 // A replica is moved by hand: first a fourth one is added.
@@ -313,6 +316,7 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 		h.Balancer.Patrol(h.View, h.Now)
 		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v", h.Balancer.Operators())
 	}
+	requireAction(t)
 }
 
 func TestLearnerOnALostStoreIsRemoved(t *testing.T) {

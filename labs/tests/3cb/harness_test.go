@@ -117,3 +117,13 @@ func (h harness) requireMoves(needed int) {
 	most := needed + needed/5
 	h.require(cheap, h.Moves <= most, fmt.Sprintf("at most %d moves, since %d are needed", most, needed), "%d", h.Moves)
 }
+
+// requireAction checks that the balancer acts where it must. A balancer that never creates an
+// operator would pass the tests of when to create none.
+func requireAction(t *testing.T) {
+	t.Helper()
+	h := newHarness(t, 1, balance.Options{}, "", "", "")
+	h.AddRegions(1, 1)
+	h.Settle()
+	h.requireReplicas(3)
+}

@@ -74,7 +74,8 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 		commit 10 latest a             -> ErrBadTimestamp
 		commit 10 11 a                 -> ok
 		prewrite 20 a=2                -> ok
-		commit 20 9223372036854775807 a -> ok`)
+		commit 20 9223372036854775807 a -> ok
+		get 15 a                       -> 1`)
 }
 
 // A client has locked a key before it knew what to write, and has written nothing.
@@ -147,7 +148,8 @@ func TestVersionAtTheStartIsNoConflict(t *testing.T) {
 	script.Play(t, conflicts, `
 		prewrite 10 a=1                -> ok
 		commit 10 20 a                 -> ok
-		prewrite 20 a=2                -> ok`)
+		prewrite 20 a=2                -> ok
+		get 20 a                       -> KeyIsLocked(20)`)
 }
 
 func TestProtectedKeyIsAConflict(t *testing.T) {
@@ -163,7 +165,8 @@ func TestOldVersionIsNoConflict(t *testing.T) {
 		commit 10 15 a b               -> ok
 		prewrite 20 a=2                -> ok
 		commit 20 25 a                 -> ok
-		prewrite 30 a=3 b=3            -> ok`)
+		prewrite 30 a=3 b=3            -> ok
+		get 30 b                       -> KeyIsLocked(30)`)
 }
 
 func TestInsertNeedsAKeyWithoutAValue(t *testing.T) {

@@ -6,16 +6,27 @@ import (
 	"errors"
 	"testing"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/script"
 )
 
+// The test stores the version itself, so that it needs no other function of the stage.
 func TestReadWithoutLocks(t *testing.T) {
-	script.Play(t, visible, `
-		get 20 a                       -> none
-		records a                      ->`)
+	h := explain.History{T: t, Rule: visible}
+	s := scripttest.New(t)
+	h.Logf("the store has a=1, committed at 15")
+	batch := new(engine.Batch)
+	mvcc.PutWrite(batch, mvcc.NewKey([]byte("a")), 15, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("1")})
+	h.Must("a write to the engine", s.Engine.Write(batch, engine.Buffered))
+	for _, read := range []struct{ command, want string }{{"get 20 a", "1"}, {"get 14 a", "none"}, {"get 20 b", "none"}} {
+		h.Logf("%s", read.command)
+		got := s.Do(read.command)
+		h.Check(got == read.want, read.want, "%s", got)
+	}
 }
 
 func TestLockStopsAReadAboveItsStart(t *testing.T) {
@@ -67,7 +78,8 @@ func TestReadersPassResolvedTransactions(t *testing.T) {
 func TestReaderMayIgnoreLocks(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1                -> ok
-		get 20 a --ignore-locks        -> none`)
+		get 20 a --ignore-locks        -> none
+		get 20 a                       -> KeyIsLocked(10)`)
 }
 
 func TestCommittedLockIsRead(t *testing.T) {

@@ -77,6 +77,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h := explain.History{T: t, Rule: reported}
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
+			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
 			if failed = disk.Failed; failed {
 				h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s", explain.Error(err))
 			}

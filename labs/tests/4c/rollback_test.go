@@ -168,4 +168,8 @@ func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
 	batch, err := txn.Resolve(snap, [][]byte{[]byte("a")}, map[uint64]uint64{10: 0})
 	h.Must("Resolve", err)
 	h.Check(batch == nil || batch.Len() == 0, "no change: transaction 20 is not in ended", "the batch changes the key")
+	h.Logf("Resolve of key a: transaction 20 is rolled back")
+	batch, err = txn.Resolve(snap, [][]byte{[]byte("a")}, map[uint64]uint64{20: 0})
+	h.Must("Resolve", err)
+	h.Check(batch != nil && batch.Len() > 0, "a batch that removes the lock", "no change")
 }

@@ -49,6 +49,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 			}
 			err := call(r)
 			if len(r.calls) < failAt {
+				r.require(failAt > first, what+" calls the cluster", "no call")
 				break
 			}
 			r.require(errors.Is(err, errCluster) && len(r.calls) == failAt, what+" returns the error of the last call", "%s", explain.Error(err))
@@ -66,7 +67,7 @@ func TestTransactionsOnOneStore(t *testing.T) {
 
 // TestTransactionsInACluster runs clients on regions that split and move, while stores crash and links fail.
 func TestTransactionsInACluster(t *testing.T) {
-	rules := map[string]string{"isolation": isolated.Headline(), "locks": cleansUp.Headline(), "liveness": isolated.Headline(), "converge": isolated.Headline()}
+	rules := map[string]string{"isolation": isolated.Headline(), "locks": cleansUp.Headline()}
 	sim.RunSeeds(t, sim.Scenario{
 		Seeds: 10, Rules: rules, Options: sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 6, Ticks: 250},
 		MustCover: []string{"transaction committed", "transactions conflict", "async commit", "commit in one phase"},

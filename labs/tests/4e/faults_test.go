@@ -38,6 +38,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			open := disk.Open
 			_ = disk.Close()
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
+			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
 			failed = disk.Failed
 			h.Check(!failed || errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch", "%s", explain.Error(err))
 		}

@@ -117,7 +117,8 @@ func TestReleasedKeyCanBeLockedAgain(t *testing.T) {
 		unlock 10 10 x a b             -> ok
 		records a                      ->
 		records b                      ->
-		lock 10 12 a                   -> none`)
+		lock 10 12 a                   -> none
+		records a                      -> locked:pessimistic lock@10`)
 }
 
 func TestReleaseLeavesOtherLocksAlone(t *testing.T) {

@@ -122,7 +122,8 @@ func TestTwoWaysToOneTransactionAreNoCycle(t *testing.T) {
 		add 2 30 d 40
 		add 3 10 b 20
 		add 4 10 c 30
-		add 5 50 a 10`)
+		add 5 50 a 10
+		waits           -> 20>40:d 30>40:d 10>20:b 10>30:c 50>10:a`)
 }
 
 func TestDeadlockWithTheNextHolder(t *testing.T) {
@@ -140,7 +141,8 @@ func TestSearchEndsInACycleOfOthers(t *testing.T) {
 		add 1 20 a 10
 		add 2 30 b 20
 		locked a 30
-		add 3 40 b 20`)
+		add 3 40 b 20
+		released b      -> wakes 2`)
 }
 
 // Each transaction waits for the next one on two keys, so there are 2^60 ways from the first to the last.
@@ -150,4 +152,5 @@ func TestSearchVisitsEachTransactionOnce(t *testing.T) {
 		h.expect(fmt.Sprintf("add %d %d a%d %d", 2*ts, ts, ts, ts+1), "ok")
 		h.expect(fmt.Sprintf("add %d %d b%d %d", 2*ts+1, ts, ts, ts+1), "ok")
 	}
+	h.expect("released a60", "wakes 120")
 }

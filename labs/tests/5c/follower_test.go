@@ -161,6 +161,7 @@ func TestLeaseStaysWithoutFollowerReads(t *testing.T) {
 }
 
 func TestFollowerReadsUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 6, Rules: map[string]string{"": fresh.Headline()}, Options: sim.Options{
+	rules := map[string]string{"fresh": fresh.Headline(), "linearizable": fresh.Headline()}
+	sim.RunSeeds(t, sim.Scenario{Seeds: 6, Rules: rules, Options: sim.Options{
 		Bias: sim.BiasSlowDisks, FollowerReaders: 2, Ticks: 200, Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}}})
 }

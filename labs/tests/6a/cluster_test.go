@@ -156,6 +156,14 @@ func (c *cluster) elect(g group) bool {
 	return g[0].leader
 }
 
+// mustElect is elect for a majority in which no log is ahead of the first node's. A scenario that
+// needs this leader fails without one: nodes that do nothing would break no rule of safety in it.
+func (c *cluster) mustElect(g group) {
+	if !c.elect(g) {
+		c.fail(progress, fmt.Sprintf("node %d wins an election", g[0].id), "it is no leader, in term %d", g[0].term)
+	}
+}
+
 // stand is like elect, but stops when the node enters a new term. Its requests for votes are then still in flight.
 func (c *cluster) stand(g group) {
 	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)

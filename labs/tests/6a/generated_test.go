@@ -135,6 +135,9 @@ func TestGeneratedElections(t *testing.T) {
 		if c.hosts[2].leader && len(c.committed) > 0 {
 			c.agree(c.hosts)
 		}
+		if len(c.leaders) == 0 { // nodes that never lead have shown nothing
+			c.awaitLeader(c.hosts)
+		}
 	})
 }
 
@@ -193,12 +196,15 @@ func search(t *testing.T, leaders int, compacts bool) {
 	run(t, 1, func(t *explain.Case) {
 		level, seen := []*cluster{newSeededCluster(t, 3, 1).fork()}, map[[sha256.Size]byte]bool{}
 		var next []*cluster
+		commits := 0 // states in which a node has applied a command
 		reign := func(from *cluster, leader, voter, commands int) {
 			c := from.fork()
 			g := c.nodes(leader, voter)
 			g[0].start()
 			g[1].start()
-			if !c.elect(g) {
+			if len(c.leaders) == 0 {
+				c.mustElect(g)
+			} else if !c.elect(g) {
 				return
 			}
 			c.propose(g[0], commands)
@@ -217,6 +223,9 @@ func search(t *testing.T, leaders int, compacts bool) {
 				if id := c.hosts.fingerprint(c.committed, len(c.accepted), c.leaders); !seen[id] {
 					seen[id] = true
 					c.probeAll()
+					if len(c.committed) > 0 {
+						commits++
+					}
 					state := c.fork()
 					state.say("all nodes crash and restart")
 					next = append(next, state)
@@ -238,6 +247,10 @@ func search(t *testing.T, leaders int, compacts bool) {
 			level, next = next, nil
 		}
 		states = len(seen)
+		if commits == 0 { // the search has shown nothing; this explains why, unless the node is only slow
+			c := newSeededCluster(t, 3, 1)
+			c.agree(c.hosts)
+		}
 	})
 	t.Logf("%d states, of which %d were continued", states, continued)
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"tinykv/labs/tests/explain"
 	"tinykv/labs/textbook/raft"
 )
 
@@ -88,7 +89,8 @@ func (h *host) Send(to int, data []byte) {
 	case to < 1 || to > len(c.hosts) || to == h.id:
 		c.fail(progress, fmt.Sprintf("messages go to other nodes, whose ids are 1 to %d", len(c.hosts)), "node %d sends to %d", h.id, to)
 	case len(c.flying) > maxFlying:
-		c.fail(stable, "a few messages in flight", "more than %d", maxFlying)
+		c.fail(stable, "a few messages in flight", "more than %d, such as this one from node %d to node %d: %.200s",
+			maxFlying, h.id, to, explain.Text(m.data))
 	}
 	c.flying = append(c.flying, m)
 	if c.sent != nil && !slices.Contains(c.sent[to], m) {

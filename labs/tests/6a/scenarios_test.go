@@ -68,14 +68,19 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 				}
 			}
 		}
+		c.awaitLeader(c.hosts) // a group that never elects a leader has shown nothing
 	})
 }
 
 func TestVoteSurvivesARestart(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
-		c.arm(c.hosts[t.IntN(2)], t.IntN(4))
-		c.elect(c.nodes(1, 2))
+		crash := t.IntN(4)
+		if c.arm(c.hosts[t.IntN(2)], crash); crash > 0 {
+			c.elect(c.nodes(1, 2))
+		} else {
+			c.mustElect(c.nodes(1, 2))
+		}
 		c.restart(c.nodes(1, 2)...)
 		c.elect(c.nodes(3, 1+t.IntN(2)))
 	})
@@ -145,7 +150,7 @@ func TestFigure8(t *testing.T) {
 		for _, backlog := range []int{1, 130} {
 			c := newCluster(t, 3)
 			for _, step := range []struct{ leader, commands int }{{1, backlog}, {3, 1}, {1, 0}} {
-				if c.elect(c.nodes(step.leader, 2)) && step.commands > 0 {
+				if c.mustElect(c.nodes(step.leader, 2)); step.commands > 0 {
 					c.propose(c.hosts[step.leader-1], step.commands)
 					c.restart(c.hosts...)
 				}
@@ -155,6 +160,7 @@ func TestFigure8(t *testing.T) {
 				c.exchange(c.nodes(1, 2))
 			}
 			c.probe(c.nodes(3, 2))
+			c.agree(c.hosts) // a group that never commits has shown nothing
 		}
 	})
 }
@@ -164,7 +170,7 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 5)
 		first := c.hosts[0]
-		c.elect(c.nodes(1, 2, 3))
+		c.mustElect(c.nodes(1, 2, 3))
 		c.propose(first, 6)
 		c.replicate(c.nodes(1, 2), 16)
 		c.elect(c.nodes(3, 4, 5))
@@ -178,6 +184,7 @@ func TestLeaderOfAnEarlierTermLeadsAgain(t *testing.T) {
 		}
 		c.replicate(c.nodes(1, 4), 8)
 		c.probeAll()
+		c.agree(c.hosts) // a group that never commits has shown nothing
 	})
 }
 

@@ -1,0 +1,217 @@
+// The check of failing runs: it follows what they print, as a learner would.
+
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/grade"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/internal/report"
+	"tinykv/labs/internal/workspace"
+)
+
+// wrongPrograms is how many mutants of a stage are followed.
+const wrongPrograms = 3
+
+var (
+	// printedPath matches a file of the tree, or one that is in a temporary directory.
+	printedPath = regexp.MustCompile(`(?:^|[\s=(])((?:\$TMPDIR)?[\w./-]*/[\w.-]+\.(?:go|md|txt|trace|html))\b`)
+	// printedCommand matches a command after its label, and without a remark in parentheses.
+	printedCommand = regexp.MustCompile(`(?:: +|  )((?:make|go run|go test) \S.*?)(?:  +\(.*)?$`)
+	// repeatsFailure matches the commands that must show the same failure again.
+	repeatsFailure = regexp.MustCompile(`^(make project|make replay|go test)`)
+	// interactive matches the commands that don't end by themselves. make only prints their recipes.
+	interactive = regexp.MustCompile(`^make (watch|debug) `)
+	// shownFailure matches the row of the failure that is shown whole, and its first line.
+	shownFailure = regexp.MustCompile(`(?m)^  ✗ Test\w+ .*\n +(?:crashed: )?(.*)`)
+	// varying matches the parts of a first line that may differ between two runs.
+	varying = regexp.MustCompile(`^\S+: |\d+`)
+	// copyPrefix is in the name of a file with the copy of a function: see mutant.Combine.
+	copyPrefix = regexp.MustCompile(`\bmutant\d+_`)
+)
+
+// checkFailures grades wrong programs in a workspace, and follows each path and command of the
+// output. One build has all the programs, and a variable of the environment selects one.
+func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
+	entries, err := mutant.Load(p.root, mutant.Mutants, s)
+	if err != nil {
+		return []string{err.Error()}, nil
+	}
+	entries = sample(p.Reference, entries)
+	if len(entries) < wrongPrograms {
+		return []string{fmt.Sprintf("%s needs %d mutants that change only functions",
+			mutant.Mutants.File(s), wrongPrograms)}, nil
+	}
+	dir := filepath.Join(p.dir, "workspace-failures")
+	defer os.RemoveAll(dir)
+	if err := p.writeWrongPrograms(dir, s, entries); err != nil {
+		return nil, err
+	}
+	f := &follower{dir: dir, done: map[string]bool{}}
+	for i, e := range entries {
+		f.environment, f.problems = mutant.Selection(i), nil
+		f.grade(ctx, "make project"+s.ID)
+		if err := f.gradeSeededTests(ctx, s); err != nil {
+			return nil, err
+		}
+		for _, problem := range f.problems {
+			problems = append(problems, "with the mutant "+e.Name+", "+problem)
+		}
+	}
+	return problems, ctx.Err()
+}
+
+// sample returns mutants from the beginning, the middle and the end of a corpus, which are usually
+// in different functions.
+func sample(reference overlay.Files, entries []mutant.Entry) (chosen []mutant.Entry) {
+	for part := range wrongPrograms {
+		for _, e := range entries[part*len(entries)/wrongPrograms : (part+1)*len(entries)/wrongPrograms] {
+			with := append(slices.Clone(chosen), e)
+			if _, err := mutant.Combine(reference, with); err == nil && e.Survives == "" {
+				chosen = with
+				break
+			}
+		}
+	}
+	return chosen
+}
+
+// writeWrongPrograms writes a workspace that begins at the stage, with the mutants as its solution.
+func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant.Entry) error {
+	files, err := workspace.Files(p.Reference, p.Table, s.ID)
+	if err != nil {
+		return err
+	}
+	for _, name := range s.Files() {
+		files[name] = p.Reference[name]
+	}
+	changes, err := mutant.Combine(p.Reference, entries)
+	if err != nil {
+		return err
+	}
+	return changes.Over(files).WriteTo(dir)
+}
+
+// follower runs commands in a workspace, and those that they print.
+type follower struct {
+	dir         string
+	environment string          // selects the wrong program
+	done        map[string]bool // commands, and kinds of seeded tests
+	problems    []string
+}
+
+// gradeSeededTests runs one generated test and one simulation of the stage alone, if they have
+// failed. They print files and commands of their own, and the whole stage shows a simpler failure.
+func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
+	last, err := report.ReadLast(f.dir)
+	if err != nil {
+		return err
+	}
+	for _, t := range s.Tests {
+		generated := strings.HasPrefix(t.Name, "TestGenerated")
+		kind := fmt.Sprint("generated: ", generated)
+		switch timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut; {
+		case !t.Seeded || !last.Failed(s.ID, t.Name):
+		case timedOut && !generated: // a generated test may have goroutines, and a deadlock ends in no other way
+			f.problems = append(f.problems, t.Name+" runs to its time limit: give it a budget of events")
+		case !timedOut && !f.done[kind]:
+			f.done[kind] = true
+			f.grade(ctx, fmt.Sprintf("make project%s RUN=%s", s.ID, t.Name))
+		}
+	}
+	return nil
+}
+
+// grade runs a command that must show a failure, and follows its output.
+func (f *follower) grade(ctx context.Context, command string) {
+	output, _ := f.run(ctx, command)
+	m := shownFailure.FindStringSubmatch(output)
+	if m == nil {
+		f.report(command, "shows no failure", output)
+		return
+	}
+	f.follow(ctx, command, output, m[1])
+}
+
+// follow checks the output of a failing command, whose failure has this first line.
+func (f *follower) follow(ctx context.Context, command, output, failure string) {
+	if n := strings.Count(output, "\n"); n > report.ScreenLines {
+		f.report(command, fmt.Sprintf("prints %d lines, more than %d", n, report.ScreenLines), output)
+	}
+	for _, next := range f.read(command, output) {
+		key := next
+		if repeatsFailure.MatchString(next) {
+			key = f.environment + " " + next
+		}
+		if f.done[key] {
+			continue
+		}
+		f.done[key] = true
+		again, failed := f.run(ctx, interactive.ReplaceAllString(next, "make --dry-run $1 "))
+		switch {
+		case !repeatsFailure.MatchString(next):
+			if failed {
+				f.report(command, "prints "+next+", which fails", again)
+			}
+		case !failed || !shows(again, failure):
+			f.report(command, fmt.Sprintf("prints %s, which does not show %q", next, failure), again)
+		default:
+			f.follow(ctx, next, again, failure)
+		}
+	}
+}
+
+// read checks that the paths of an output exist. It returns the commands of the output, and the
+// command that replays each of its traces.
+func (f *follower) read(command, output string) (commands []string) {
+	for _, line := range strings.Split(output, "\n") {
+		for _, m := range printedPath.FindAllStringSubmatch(line, -1) {
+			file := copyPrefix.ReplaceAllString(m[1], "")
+			if _, err := os.Stat(filepath.Join(f.dir, file)); err != nil {
+				f.report(command, "names "+file+", which does not exist", output)
+			} else if strings.HasSuffix(file, ".trace") && !strings.HasPrefix(command, "make replay") {
+				commands = append(commands, "make replay FILE="+file)
+			}
+		}
+		if m := printedCommand.FindStringSubmatch(line); m != nil {
+			commands = append(commands, m[1])
+		}
+	}
+	return commands
+}
+
+// shows reports whether an output has the first line of a failure.
+func shows(output, failure string) bool {
+	for _, part := range varying.Split(failure, -1) {
+		if !strings.Contains(output, strings.TrimSuffix(part, "…")) {
+			return false
+		}
+	}
+	rule := regexp.MustCompile(`INV-\w+\.\d+ `).FindString(failure)
+	return strings.Contains(output, rule)
+}
+
+// run returns the output of a command, and whether the command has failed.
+func (f *follower) run(ctx context.Context, command string) (output string, failed bool) {
+	f.done[f.environment+" "+command] = true
+	printed, err := runScript(ctx, f.dir, f.environment+" "+command, "")
+	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
+		f.report(command, err.Error(), string(printed))
+	}
+	return string(printed), err != nil
+}
+
+func (f *follower) report(command, what, output string) {
+	f.problems = append(f.problems, fmt.Sprintf("%s %s:\n%s", command, what, tail([]byte(output))))
+}

@@ -1,0 +1,98 @@
+// Code that does nothing: the starter of a learner who has only replaced the panics.
+
+package starter
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path"
+	"strings"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/overlay"
+)
+
+// Empty returns the starter of a stage in which each stub returns zero values and does not panic.
+// If a result is an interface of the stub's package, the stub returns a value whose methods are
+// empty in the same way. The stage must not be an optimization.
+func Empty(reference overlay.Files, s course.Stage) (overlay.Files, error) {
+	files, err := Stubs(reference, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range s.Functions {
+		e := emptier{files: files, tree: files.Over(reference), dir: path.Dir(f.File)}
+		parsed, err := parser.ParseFile(token.NewFileSet(), f.File, files[f.File], 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range parsed.Decls {
+			if stub, ok := d.(*ast.FuncDecl); ok && keys(stub)[0] == f.Name {
+				body := e.body(stub.Type)
+				files[f.File] = []byte(strings.Replace(string(files[f.File]), panicBody(s, f.Name), body, 1))
+			}
+		}
+	}
+	return files, nil
+}
+
+// emptier writes empty functions for one package.
+type emptier struct {
+	files overlay.Files // the result
+	tree  overlay.Files
+	dir   string
+}
+
+// body returns the return statement of an empty function.
+func (e emptier) body(f *ast.FuncType) string {
+	if f.Results == nil {
+		return "return"
+	}
+	var values []string
+	for _, field := range f.Results.List {
+		for range max(1, len(field.Names)) {
+			values = append(values, e.value(types.ExprString(field.Type)))
+		}
+	}
+	return "return " + strings.Join(values, ", ")
+}
+
+// value returns an expression for the empty value of a type.
+func (e emptier) value(typeName string) string {
+	for _, file := range e.tree.Paths() {
+		if path.Dir(file) != e.dir || !strings.Contains(string(e.tree[file]), "\ntype "+typeName+" interface {") {
+			continue
+		}
+		if !strings.Contains(string(e.tree[file]), "\ntype empty"+typeName+" ") {
+			e.implement(file, typeName)
+		}
+		return "empty" + typeName + "{}"
+	}
+	return "*new(" + typeName + ")"
+}
+
+// implement adds a type with empty methods to the file of an interface, which has the imports.
+func (e emptier) implement(file, name string) {
+	parsed, _ := parser.ParseFile(token.NewFileSet(), file, e.tree[file], 0) // the reference compiles
+	add := func(format string, args ...any) {
+		e.files[file] = []byte(string(e.tree[file]) + fmt.Sprintf(format, args...))
+		e.tree[file] = e.files[file]
+	}
+	add("\ntype empty%s struct{ %[1]s }\n", name)
+	ast.Inspect(parsed, func(n ast.Node) bool {
+		spec, ok := n.(*ast.TypeSpec)
+		if !ok || spec.Name.Name != name {
+			return true
+		}
+		for _, method := range spec.Type.(*ast.InterfaceType).Methods.List {
+			if f, ok := method.Type.(*ast.FuncType); ok {
+				signature := strings.TrimPrefix(types.ExprString(f), "func")
+				add("\nfunc (empty%s) %s%s { %s }\n", name, method.Names[0], signature, e.body(f))
+			}
+		}
+		return false
+	})
+}
