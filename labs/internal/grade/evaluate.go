@@ -227,7 +227,9 @@ func failureMessage(e execution, p place) string {
 	if sub, ok := strings.CutPrefix(reason.test, e.test+"/"); ok {
 		message = sub + ": " + message
 	}
-	message += "\nat " + path.Join(p.testDir, reason.at)
+	if isTestFile(fileOf(*reason)) { // a helper of another package is in another directory, which the output doesn't name
+		message += "\nat " + path.Join(p.testDir, reason.at)
+	}
 	if others > 0 {
 		message += fmt.Sprintf("\n(and %d more that failed)", others)
 	}
