@@ -109,7 +109,7 @@ func TestEvaluate(t *testing.T) {
 		"a failure that only a shared helper reports": {
 			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
 				blocks: []block{{"TestX", "helper.go:30", "no leader"}}}, exit: 1},
-			Failed, "no leader\nat labs/tests/1a/helper.go:30",
+			Failed, "no leader",
 		},
 		"interrupted": {execution{cancelled: true, transcript: transcript{proved: true, passes: 1}}, NotRun, "interrupted"},
 	} {

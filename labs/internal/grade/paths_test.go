@@ -20,9 +20,3 @@ func TestFileWithDetailsIsKept(t *testing.T) {
 func TestFailureNamesNoTraceThatIsGone(t *testing.T) {
 	assert.Equal(t, "got: 3\nreplay: make", dropLostTraces("got: 3\ntrace: $TMPDIR/"+traceDir+"/a.trace\nreplay: make"))
 }
-
-func TestFailureInAHelperOfAnotherPackageNamesNoPathInTheStage(t *testing.T) {
-	e := execution{transcript: transcript{test: "TestA", fails: 1, failed: []string{"TestA"},
-		blocks: []block{{test: "TestA", at: "helper.go:7", text: "wrong"}}}}
-	assert.Equal(t, "wrong", failureMessage(e, place{testDir: "labs/tests/1a"}))
-}
