@@ -16,7 +16,8 @@ import (
 const (
 	bodyLines    = 36 // of the failure, the story, the last events and the state together
 	failureLines = 10
-	storyLines   = 16
+	storyLines   = 14 // of a story that doesn't fit whole
+	eventLines   = 6  // at least
 	stateLines   = 6
 	lineRunes    = 160
 )
@@ -50,8 +51,8 @@ func (s *Simulation) failureText(out Outcome, when string) string {
 	if m := regionID.FindStringSubmatch(text); m != nil {
 		region = m[1]
 	}
-	story := tell(out.Causes, parseEvents(out.EventLog), region)
 	states := first(statesOf(out.State, region), stateLines)
+	story := tell(out.Causes, parseEvents(out.EventLog), region, room-len(states)-eventLines)
 	events := lastEvents(out.EventLog, region, storeID.FindString(text), room-len(story)-len(states))
 	return head + part("story:", story) + part("at last:", events) + part("nodes:", states)
 }
@@ -89,9 +90,9 @@ var (
 	leads          = regexp.MustCompile(`\bis [Ll]eader t(\d+)`)
 )
 
-// tell merges the causes of a run with its milestones. If they are too many, it prefers those that aren't about clients or other regions,
-// and then the latest.
-func tell(causes []string, rows []row, region string) []string {
+// tell merges the causes of a run with its milestones. A story of at most room lines stays whole.
+// Otherwise tell prefers the steps that aren't about clients or other regions, and then the latest.
+func tell(causes []string, rows []row, region string, room int) []string {
 	type line struct {
 		at   float64
 		text string
@@ -107,7 +108,7 @@ func tell(causes []string, rows []row, region string) []string {
 		} else if strings.Contains(text, "client ") {
 			l.rank = 1
 		}
-		if !slices.ContainsFunc(lines, func(o line) bool { return o.text == text && strings.Contains(text, " leads ") }) {
+		if !slices.ContainsFunc(lines, func(o line) bool { return o == l || o.text == text && strings.Contains(text, " leads ") }) {
 			lines = append(lines, l)
 		}
 	}
@@ -132,7 +133,7 @@ func tell(causes []string, rows []row, region string) []string {
 	byTime := func(a, b line) int { return cmp.Compare(a.at, b.at) }
 	slices.SortStableFunc(lines, byTime)
 	var story []string
-	if more := len(lines) - storyLines; more > 0 {
+	if more := len(lines) - storyLines; len(lines) > room {
 		ranked := slices.Clone(lines)
 		slices.SortStableFunc(ranked, func(a, b line) int { return b.rank - a.rank })
 		lines = slices.DeleteFunc(lines, func(l line) bool { return slices.Contains(ranked[:more+1], l) })
@@ -144,10 +145,11 @@ func tell(causes []string, rows []row, region string) []string {
 	return story
 }
 
-// lastEvents returns the last n events. It omits heartbeats that tell nothing new, and the events of
-// other regions and stores if the failure names one.
+// lastEvents returns the last n events. It omits repetitions, heartbeats that tell nothing new, and
+// the events of other regions and stores if the failure names one.
 func lastEvents(log []string, region, store string, n int) (events []string) {
 	told := map[string]string{} // by event and link, the term and commit index of its last heartbeat
+	shown := map[string]bool{}
 	for i, line := range log {
 		if m := eventLine.FindStringSubmatch(line); m != nil && i < len(log)-1 {
 			id := regionID.FindStringSubmatch(m[3])
@@ -164,7 +166,10 @@ func lastEvents(log []string, region, store string, n int) (events []string) {
 				told[link] = news
 			}
 		}
-		events = append(events, clip(line))
+		if !shown[line] {
+			shown[line] = true
+			events = append(events, clip(line))
+		}
 	}
 	return events[max(len(events)-n, 0):]
 }

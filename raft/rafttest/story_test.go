@@ -24,6 +24,14 @@ func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 	assert.NotContains(t, report, "Heartbeat")
 }
 
+func TestShrunkStoryIsWhole(t *testing.T) {
+	out := Outcome{Err: Failure{"durable", "lost"}, State: strings.Repeat("a node\n", 9)}
+	for i := range 20 {
+		out.Causes = append(out.Causes, fmt.Sprint(i, " node 1 is killed"))
+	}
+	assert.Equal(t, 20, strings.Count(new(Simulation).failureText(out, "now"), "is killed"))
+}
+
 func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
 	log := []string{
 		"1.0 n2 gets 1->2 Heartbeat t1 round 1 commit 0",
