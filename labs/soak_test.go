@@ -122,8 +122,9 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	kept.stage, kept.pkg = seededStage, "" // a stage that the course does not have
 	out.Reset()
 	assert.Error(t, kept.replay(t.Context(), &out, here))
-	assert.Contains(t, out.String(), "the story of 2 ticks")
-	assert.Equal(t, 50_000, strings.Count(out.String(), "a long line"))
+	saved := readFile(t, filepath.Join(here.Root, outputDir, "9a/TestClusters.txt"))
+	assert.Contains(t, saved, "the story of 2 ticks")
+	assert.Equal(t, 50_000, strings.Count(saved, "a long line"))
 	assert.Contains(t, out.String(), "9a TestClusters: failed: it broke again")
 	outside := &failedRun{pkg: "./labs/tests/9a", test: "TestClusters", trace: kept.trace}
 	out.Reset()
