@@ -3,6 +3,7 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -53,6 +54,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	require.NoError(t, err, run)
 	t.Log(run)
 	assert.Contains(t, run, "replay the run")
+	assert.Less(t, strings.Count(run, "\n"), report.ScreenLines)
 	assert.Empty(t, git(t, "status", "--porcelain"), "the workspace is not touched")
 	assert.Contains(t, readFile(t, workspace.ScratchDir+"/raft/ready.go"), "2ac: RawNode.Ready is not implemented", "later stages stay secret")
 

@@ -1,6 +1,10 @@
 package txntest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
 
 func TestSnapshotIsolation(t *testing.T) {
 	for _, s := range []Scenario{
@@ -15,4 +19,10 @@ func TestSnapshotIsolation(t *testing.T) {
 			RunSeeds(t, s)
 		})
 	}
+}
+
+// make replay reads these two lines to find the test of a trace.
+func TestTraceHasTheHeaderOfAllTraces(t *testing.T) {
+	trace := Run(1, Options{Commands: Reference(), Steps: 1}).Trace("./labs/tests/4e TestA", "")
+	assert.Regexp(t, `^# trace of \w+, version \d+\n# test: ./labs/tests/4e TestA\n`, trace)
 }

@@ -40,6 +40,9 @@ func (p *Progress) printFailures(b *strings.Builder, results []grade.TestResult,
 		}
 	}
 	failed := slices.DeleteFunc(slices.Clone(results), func(t grade.TestResult) bool { return !hasFailed(t) })
+	if len(failed) == 0 { // the summary lists the stubs
+		return
+	}
 	room := lines - otherLines
 	if len(failed) > 1 {
 		room -= 2 // at least one line of names, and their heading

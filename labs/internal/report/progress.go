@@ -215,8 +215,8 @@ func (p *Progress) live() {
 	io.WriteString(p.w, clearLine+p.style.faint.Render(string(line)))
 }
 
-// print prints the tests of a stage that have ended. If some have failed, it prints at most the
-// given number of lines.
+// print prints the tests of a stage that have ended. Unless all have passed, it prints at most
+// the given number of lines.
 func (p *Progress) print(s *section, lines int) {
 	results := slices.DeleteFunc(slices.Clone(s.results), func(t grade.TestResult) bool {
 		return t.Outcome == "" || t.Outcome == grade.NotRun
@@ -235,7 +235,8 @@ func (p *Progress) print(s *section, lines int) {
 	results = slices.DeleteFunc(results, func(t grade.TestResult) bool { // their reason is printed once
 		return p.failed[id] != "" && t.Outcome == grade.NotBuilt || p.hangs[id] != "" && t.Outcome == grade.NeverBegan
 	})
-	if slices.ContainsFunc(results, hasFailed) && !p.opts.Verbose {
+	open := slices.ContainsFunc(results, func(t grade.TestResult) bool { return t.Outcome != grade.Passed })
+	if !p.opts.Verbose && (slices.ContainsFunc(results, hasFailed) || open && len(results) >= lines) {
 		p.printFailures(&b, results, lines)
 	} else {
 		for _, t := range results {

@@ -87,6 +87,11 @@ func TestAnyFailingRunFitsTheScreen(t *testing.T) {
 	}
 }
 
+func TestManyTestsThatStopAtStubsAreCounted(t *testing.T) {
+	out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{{Outcome: grade.NotImplemented}}, 65)...)
+	assert.Contains(t, out, "○ 65 tests not implemented")
+}
+
 func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
 	out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{failureOf(35)}, 21)...)
 	assert.Equal(t, 33, strings.Count(out, "a step"))

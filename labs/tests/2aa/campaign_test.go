@@ -287,7 +287,9 @@ func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	c := newCluster(t, stepDown)
 	n := c.Start(1, logOf(raft.ConfState{Voters: []uint64{2, 3}}, 1, 1), noPreVote)
 	n.MustCampaign()
-	c.Check(n.Role() == raft.StateCandidate, "a candidate, which can then lose", "%s", n.Describe())
+	if n.Role() != raft.StateCandidate {
+		stepDown.Interrupted(t, "No campaign begins", c.LastSteps(), "a candidate, which can then lose", n.Describe())
+	}
 	n.Receive(voteResp(2, 2, false), voteResp(3, 2, false))
 	ms := voteRequests(n.TickN(20))
 	c.Check(len(ms) == 0, "no further campaign: a lost election resets removed", "%s", format(ms))

@@ -128,6 +128,7 @@ func TestCompactionKeepsReturnedEntries(t *testing.T) {
 	}
 	holds(c, clone, 1, 5)
 	term(c, clone, 5, 3)
+	c.Rule = compacts
 	holds(c, disk, 5, 7)
 }
 

@@ -249,7 +249,7 @@ func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	p.MustPropose("makes node 3 lag")
 	c.Run()
 	transfer(p, 3)
-	dropsProposals(p)
+	c.Check(p.Status().Transferee == 3, "a transfer to node 3", "its target is %d (0: none)", p.Status().Transferee)
 	transfer(p, 1)
 	p.MustPropose("b")
 	c.Heal()
