@@ -30,6 +30,7 @@ type cluster struct {
 	leaders   map[uint64]int // by term
 	accepted  []string
 	committed []string // the commands that some node has applied, in order
+	padding   string   // ends each snapshot
 
 	trace   []event
 	isProbe bool
@@ -200,6 +201,18 @@ func (c *cluster) propose(h *host, commands int) {
 	}
 }
 
+// stream gives a leader many commands, while messages pass between it and the others of a group.
+func (c *cluster) stream(leader *host, g group, commands int) {
+	if commands > 0 {
+		c.say("clients call Propose on node %d, %d times, and the network is healthy for %v", leader.id, commands, g)
+	}
+	for i := range commands {
+		if leader.propose(""); i%4 == 3 {
+			c.pass(1, g)
+		}
+	}
+}
+
 func (c *cluster) restart(g ...*host) {
 	c.say("a crash and a restart of %v", group(g))
 	for _, h := range g {
@@ -246,7 +259,7 @@ func (c *cluster) await(g group, enough int) *host {
 
 // fork returns a copy of the cluster in which all nodes have crashed, and all messages are lost.
 func (c *cluster) fork() *cluster {
-	f := &cluster{t: c.t, seed: c.seed, leaders: maps.Clone(c.leaders), probed: c.probed,
+	f := &cluster{t: c.t, seed: c.seed, leaders: maps.Clone(c.leaders), probed: c.probed, padding: c.padding,
 		accepted: slices.Clip(c.accepted), committed: slices.Clip(c.committed), trace: slices.Clip(c.trace)}
 	for _, h := range c.hosts {
 		f.hosts = append(f.hosts, &host{c: f, id: h.id, disk: h.disk})

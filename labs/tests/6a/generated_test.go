@@ -34,12 +34,16 @@ func simulate(t *explain.Case, size int, compacts bool) {
 				kind = 6
 			}
 		}
+		commands := 1 + a%3
+		if len(c.accepted) < 40 { // each step probes the whole log; the scenarios have longer ones
+			commands = t.Scale(commands, 20)
+		}
 		others := c.hosts.without(h)
 		g := append(group{h}, others.subset(bits)...)
 		switch {
 		case kind < 4:
 			if kind > 0 {
-				c.propose(h, 1+a%3)
+				c.propose(h, commands)
 			}
 			if len(g) > 1 {
 				if c.replicate(g, 1+b/2); a >= 48 { // has it saved what it has just acknowledged?
@@ -47,7 +51,7 @@ func simulate(t *explain.Case, size int, compacts bool) {
 				}
 			}
 		case kind < 5:
-			c.propose(h, 1+a%3)
+			c.propose(h, commands)
 		case kind < 6:
 			c.restart(h)
 		case kind < 8 && size > 1:

@@ -131,9 +131,10 @@ func (h *host) Restore(snapshot string) {
 		return
 	}
 	c.note(event{verb: "restores", node: h.id, text: snapshot})
-	n, err := strconv.Atoi(strings.TrimPrefix(snapshot, snapshotPrefix))
+	number, whole := strings.CutSuffix(strings.TrimPrefix(snapshot, snapshotPrefix), c.padding)
+	n, err := strconv.Atoi(number)
 	switch {
-	case err != nil || n > len(c.committed):
+	case err != nil || !whole || n > len(c.committed):
 		c.fail(snapshots, "a snapshot that a node got from Compact", "node %d restores %.60q", h.id, snapshot)
 	case n < h.applied:
 		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands that it has applied", h.id, h.applied), "it restores %s", snapshot)
@@ -146,7 +147,7 @@ func (h *host) tick() { h.call(h.node.Tick) }
 func (h *host) compact() {
 	if h.applied > 0 {
 		h.c.note(event{verb: "compacts", node: h.id})
-		h.call(func() { h.node.Compact(snapshotPrefix + strconv.Itoa(h.applied)) })
+		h.call(func() { h.node.Compact(snapshotPrefix + strconv.Itoa(h.applied) + h.c.padding) })
 	}
 }
 

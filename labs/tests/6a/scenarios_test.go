@@ -75,6 +75,13 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 func TestVoteSurvivesARestart(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
+		if t.Large() {
+			c.say("each node times out 270 times, and all messages are lost")
+			for _, h := range slices.Repeat(c.hosts, 270) {
+				c.timeout(h)
+				c.flying = nil
+			}
+		}
 		crash := t.IntN(4)
 		if c.arm(c.hosts[t.IntN(2)], crash); crash > 0 {
 			c.elect(c.nodes(1, 2))
@@ -91,7 +98,7 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 		c := newCluster(t, explain.Pick(t, 3, 1, 2, 5))
 		leader := c.agree(c.hosts)
 		c.say("clients call Propose on all nodes")
-		for _, suffix := range []string{"", " \"two\"\nlines\x00, 世界", ""} {
+		for _, suffix := range []string{"", " \"two\"\nlines\x00, 世界", strings.Repeat(".", explain.Grows(t, 70_000))} {
 			for _, h := range c.hosts {
 				h.propose(suffix)
 			}
@@ -102,7 +109,7 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 		}
 		for _, command := range accepted {
 			if !slices.Contains(c.committed, command) {
-				c.fail(progress, "all commands of a leader that stays are applied", "%q is missing", command)
+				c.fail(progress, "all commands of a leader that stays are applied", "%.40q is missing", command)
 			}
 		}
 	})
@@ -114,18 +121,37 @@ func TestFollowerCatchesUp(t *testing.T) {
 		leader := c.agree(c.hosts)
 		rest := c.hosts.without(c.hosts.without(leader)[0])
 		c.propose(leader, 30)
+		c.stream(leader, rest, explain.Grows(t, 1100))
 		c.agree(rest)
 		c.agree(c.hosts)
 	})
 }
 
+// logs has the numbers of entries that two leaders have in common, and that only one of them has.
+type logs struct{ common, old, new int }
+
 func TestEntriesOfADeposedLeaderAreReplaced(t *testing.T) {
 	run(t, 30, func(t *explain.Case) {
 		c := newCluster(t, 3)
+		// A leader that goes back by a whole term sends entries that the follower has. If a message
+		// can't hold them all, it ends before the first difference.
+		more := explain.Grows(t, logs{common: 1100, old: 4, new: 4}, logs{common: 20, old: 270, new: 270})
 		old := c.agree(c.hosts)
-		c.propose(old, 1+t.IntN(8))
+		if more.common > 0 {
+			c.stream(old, c.hosts, more.common)
+			old = c.agree(c.hosts)
+		}
+		c.propose(old, 1+t.IntN(8)+more.old)
 		leader := c.agree(c.hosts.without(old))
+		c.stream(leader, c.hosts.without(old), more.new)
 		c.propose(leader, t.IntN(8))
+		if more.common > 0 { // the old leader must meet a leader that knows nothing about it
+			c.agree(c.hosts.without(old))
+			c.restart(c.hosts...)
+			c.agree(c.hosts.without(old))
+			c.agree(c.hosts)
+			return
+		}
 		c.agree(c.hosts.without(old))
 		c.agree(c.hosts.without(leader))
 		c.probeAll()
@@ -240,9 +266,17 @@ func TestCompactShrinksTheDisk(t *testing.T) {
 func TestNodeRestartsFromItsSnapshot(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 3, 1))
-		for range 3 {
-			c.propose(c.agree(c.hosts), t.IntN(3))
+		c.padding = strings.Repeat(".", explain.Grows(t, 0, 70_000))
+		for round := range 3 {
+			leader := c.agree(c.hosts)
+			c.propose(leader, t.IntN(3))
 			c.pass(t.IntN(4), c.hosts)
+			if round == 0 && explain.Grows(t, true, false) { // a long log follows the snapshot
+				c.propose(leader, 270)
+				c.round(c.hosts)
+				c.compact(c.hosts.without(leader)...)
+				c.pass(2, c.hosts)
+			}
 			c.compact(c.hosts...)
 			c.probeAll()
 			c.restart(c.hosts...)
@@ -259,6 +293,8 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 		rest := c.hosts.without(behind)
 		c.propose(c.agree(rest), 20)
 		leader := c.agree(rest)
+		c.padding = strings.Repeat(".", explain.Grows(t, 70_000, 0))
+		c.stream(leader, rest, explain.Grows(t, 0, 270))
 		c.compact(rest...)
 		if t.OneIn(2) {
 			c.say("messages pass between %v, until the second applies something", group{leader, behind})

@@ -20,8 +20,10 @@ import (
 
 const (
 	hour = 3_600_000 << 18 // as a difference of timestamps
-	// maxCalls is more than any transaction of these tests needs.
-	maxCalls = 300
+	// maxCalls is more than any transaction of these tests needs, with callsPerKey more for each key
+	// that it reads or writes.
+	maxCalls    = 300
+	callsPerKey = 10
 	// patience is the number of waits that a client grants.
 	patience = 3
 )
@@ -119,6 +121,8 @@ type client struct {
 	outage     int   // so many further requests for the same key have the same fault
 	faultyKey  string
 	calls      int
+	keys       int  // the number of its reads and writes
+	wantsTime  bool // it has called Timestamp
 	waits      int
 	unanswered bool
 	pause      func() // nil: it runs without a break
@@ -139,10 +143,11 @@ func (c *cluster) beginAt(ts uint64) *client {
 
 func (k *client) count() {
 	k.calls++
-	k.c.require(progress, k.calls < maxCalls, k.name+" comes to an end", "it goes on and on")
+	k.c.require(progress, k.calls < maxCalls+callsPerKey*k.keys, k.name+" comes to an end", "it goes on and on")
 }
 
 func (k *client) Timestamp() uint64 {
+	k.wantsTime = true
 	if k.count(); k.pause != nil {
 		k.pause()
 	}
@@ -233,11 +238,11 @@ type pairs map[string]string
 func (k *client) write(words ...string) *client {
 	var calls []string
 	for pair := range slices.Chunk(words, 2) {
-		if pair[1] == absent {
-			calls = append(calls, fmt.Sprintf("Delete(%q)", pair[0]))
+		if k.keys++; pair[1] == absent {
+			calls = append(calls, fmt.Sprintf("Delete(%.40q)", pair[0]))
 			k.txn.Delete(pair[0])
 		} else {
-			calls = append(calls, fmt.Sprintf("Set(%q, %q)", pair[0], pair[1]))
+			calls = append(calls, fmt.Sprintf("Set(%.40q, %.40q)", pair[0], pair[1]))
 			k.txn.Set(pair[0], pair[1])
 		}
 	}
@@ -246,21 +251,25 @@ func (k *client) write(words ...string) *client {
 }
 
 func (k *client) get(key string) (string, error) {
+	k.keys++
 	value, found, err := k.txn.Get(key)
 	if err != nil {
-		k.c.Logf("%s: Get(%q) fails: %v", k.name, key, err)
+		k.c.Logf("%s: Get(%.40q) fails: %v", k.name, key, err)
 		return "", err
 	}
 	if !found {
 		value = absent
 	}
-	k.c.Logf("%s: Get(%q) returns %s", k.name, key, quote(value))
+	k.c.Logf("%s: Get(%.40q) returns %s", k.name, key, quote(value))
 	return value, nil
 }
 
 func quote(value string) string {
 	if value == absent {
 		return "no value"
+	}
+	if len(value) > 40 {
+		return fmt.Sprintf("%.20q… (%d bytes)", value, len(value))
 	}
 	return fmt.Sprintf("%q", value)
 }
@@ -304,4 +313,23 @@ func (c *cluster) load(words ...string) {
 	k := c.begin()
 	k.quiet = true
 	k.write(words...).mustCommit()
+}
+
+// crowd runs n transactions on a key, in one line of the story. They commit their numbers, or they
+// die before they have a commit timestamp, and a reader rolls them back.
+func (c *cluster) crowd(key string, n int, commit bool) {
+	steps := c.Steps()
+	for i := range n {
+		if commit {
+			c.load(key, fmt.Sprint(i+1))
+		} else {
+			k := c.begin().write(key, "never")
+			for step := k.background(func() { _, _ = k.commit() }); !k.wantsTime && step(); {
+			}
+			c.expire()
+			c.require(atomic, c.begin().read(key) != "never", "no value of a transaction without a commit timestamp", "its value")
+		}
+		c.ForgetSteps(steps)
+		c.Logf("transactions on %.40q that %s: %d", key, map[bool]string{true: "commit", false: "die and are rolled back"}[commit], i+1)
+	}
 }

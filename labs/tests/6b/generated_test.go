@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -29,6 +30,11 @@ func TestGeneratedCalls(t *testing.T) {
 	}
 	run(t, 600, func(c *cluster) {
 		keys := []string{"a", "b", explain.Pick(c.t, awkwardKeys...), explain.Pick(c.t, awkwardKeys...)}
+		grows := explain.Grows(c.t, "keys", "versions", "bytes")
+		for i := 0; grows == "bytes" && i < 2; i++ { // they differ only at the end
+			keys[i] = strings.Repeat("k", 1100) + keys[i]
+		}
+		var more []string // keys that only large transactions write
 		newest := pairs{}
 		committedAt, triedAt := map[string]uint64{}, map[string]uint64{} // the last commit of each key, and the last attempt
 		for _, key := range keys {
@@ -37,6 +43,17 @@ func TestGeneratedCalls(t *testing.T) {
 		var slots [3]*open
 		for i := range c.t.Steps(30) {
 			slot, kind, key, value := c.t.IntN(len(slots)), c.t.IntN(7), explain.Pick(c.t, keys...), explain.Pick(c.t, fmt.Sprint("v", i), absent, "", "\x00\"é")
+			if grows == "bytes" && value != absent {
+				value = strings.Repeat("v", c.t.Scale(0, 70_000)) + value
+			}
+			if grows == "versions" && c.clients < 70 && kind == 0 {
+				n := c.t.Scale(1, 70)
+				if committedAt[key] > 0 { // a design may leave locks to readers
+					c.begin().expect(snapshot, key, newest[key])
+				}
+				c.crowd(key, n, true)
+				newest[key], committedAt[key], triedAt[key] = fmt.Sprint(n), c.clock, c.clock
+			}
 			if slots[slot] == nil {
 				slots[slot] = &open{c.begin(), maps.Clone(newest), map[string]bool{}}
 			}
@@ -46,11 +63,22 @@ func TestGeneratedCalls(t *testing.T) {
 			case kind < 5:
 				k.write(key, value)
 				k.view[key], k.written[key] = value, true
+				if grows == "keys" && len(more) == 0 {
+					steps := c.Steps()
+					for j := range c.t.Scale(0, 1100) {
+						key := fmt.Sprintf("%c-%d", "ab"[j%2], j)
+						k.write(key, key)
+						k.view[key], k.written[key], newest[key], more = key, true, absent, append(more, key)
+						c.ForgetSteps(steps)
+						c.Logf("%s: Set for %d more keys", k.name, j+1)
+					}
+					k.quiet = len(more) > 0
+				}
 			default:
 				_, err := k.commit()
 				mayFail := false
 				for _, key := range slices.Sorted(maps.Keys(k.written)) {
-					c.require(conflicts, err != nil || committedAt[key] < k.startTS, fmt.Sprintf("Commit fails, because %q has changed", key), "no error")
+					c.require(conflicts, err != nil || committedAt[key] < k.startTS, fmt.Sprintf("Commit fails, because %.40q has changed", key), "no error")
 					mayFail, triedAt[key] = mayFail || triedAt[key] >= k.startTS, c.clock
 					if err == nil {
 						newest[key], committedAt[key] = k.view[key], c.clock
@@ -61,7 +89,9 @@ func TestGeneratedCalls(t *testing.T) {
 			}
 		}
 		last := c.begin()
-		for _, key := range keys {
+		steps := c.Steps()
+		for _, key := range slices.Concat(keys, more) {
+			c.ForgetSteps(steps)
 			last.expect(snapshot, key, newest[key])
 		}
 	})

@@ -249,6 +249,80 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 		c.begin().expect(atomic, "a", "last", "b", "last", "c", "last")
 		c.require(atomic, c.outcome(c.beginAt(reader.startTS), 0) == committed, "the snapshot of "+reader.name+" stays", "it has changed")
 	})
+	run(t, 20, outliveCrowd)
+}
+
+// outliveCrowd stops a transaction at each step of its commit. Later transactions on its keys must
+// not make a store forget how it has ended. The transactions share the keys a and c, one of which
+// is the primary in most designs, and each has a key of its own between those.
+func outliveCrowd(c *cluster) {
+	n, commit, resolvesLate := c.t.IntN(3), c.t.OneIn(2), c.t.OneIn(2)
+	if c.t.Large() {
+		n, commit = 270, explain.Grows(c.t, false, true)
+		resolvesLate = commit
+	}
+	type stopped struct {
+		*transfer
+		own, seen string // its own key; the value of a in the snapshot of reader
+		reader    *client
+	}
+	var all []stopped
+	begin := func() stopped {
+		w, own := &transfer{client: c.begin()}, fmt.Sprint("b", c.clients)
+		w.quiet = true
+		w.write("a", w.name, own, w.name, "c", w.name)
+		w.step = w.background(func() { w.commitTS, w.err = w.commit() })
+		return stopped{transfer: w, own: own}
+	}
+	resolve := func(w stopped) {
+		got := w.reader.read(w.own)
+		c.require(atomic, (got == w.name) == (w.seen == w.name), "all writes of "+w.name+" or none", "%s, and a is %s", quote(got), quote(w.seen))
+	}
+	steps := 0
+	for first := begin(); first.step(); {
+		steps++
+	}
+	c.expire()
+	c.begin().read("a")
+	c.begin().read("c")
+	for ; steps > 0; steps-- { // those that commit come first, so they conflict with none of the others
+		w := begin()
+		for range steps {
+			w.step()
+		}
+		c.Logf("%s stops after %d calls", w.name, steps)
+		c.expire()
+		w.reader = c.begin()
+		w.reader.quiet = true
+		w.seen = w.reader.read("a")
+		if w.reader.read("c"); !resolvesLate {
+			resolve(w)
+		}
+		all = append(all, w)
+	}
+	c.crowd("a", n, commit)
+	c.crowd("c", n, commit)
+	for _, w := range all {
+		if resolvesLate {
+			resolve(w)
+		}
+		c.Logf("all requests of %s arrive again, and it goes on", w.name)
+		for _, r := range c.sent {
+			if r.client == w.name {
+				_, _ = c.execute(r)
+			}
+		}
+		w.finish()
+		c.expire()
+		if w.err == nil {
+			c.beginAt(w.commitTS).expect(atomic, "a", w.name, w.own, w.name, "c", w.name)
+		} else {
+			c.begin().expect(truthful, w.own, absent)
+		}
+		c.beginAt(w.reader.startTS).expect(snapshot, "a", w.seen)
+		c.begin().read("c") // it may have left a lock
+		c.begin().read("a")
+	}
 }
 
 // failing is a snapshot of which one call fails.

@@ -14,6 +14,7 @@
 //  3. Keys and values are quoted and short, and nil differs from empty.
 //
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.
+// One case in twenty is large (large.go).
 //
 // The package imports nothing of the product, so all stages can use it.
 package explain

@@ -31,8 +31,7 @@ const maxReportLines = 300
 // plainest alternative first. The report is the failure of the smallest case, and the command that replays the seed.
 func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 	t.Helper()
-	for _, seed := range Seeds(n) {
-		c := &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 0))}
+	for seed, c := range cases(t, n) {
 		if !c.fails(test) {
 			continue
 		}
@@ -49,6 +48,28 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 			panic(c.panicked)
 		}
 		t.Fatal(report(c.failure, t, stage, seed))
+	}
+}
+
+// cases yields the small case of each seed, and then the large cases. The caller runs each case
+// before it takes the next one.
+func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
+	return func(yield func(uint64, *Case) bool) {
+		var large []uint64
+		for _, seed := range Seeds(n) {
+			c := &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 0))}
+			if !yield(seed, c) {
+				return
+			}
+			if c.asked && largeNumber(seed) > 0 {
+				large = append(large, seed)
+			}
+		}
+		for _, seed := range large {
+			if !yield(seed, &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 1)), large: largeNumber(seed)}) {
+				return
+			}
+		}
 	}
 }
 
@@ -96,6 +117,9 @@ type Case struct {
 	rng   *rand.Rand // nil in a replay
 	given []choices  // what a replay has left; given[0] belongs to the last element of made
 	made  []choices
+
+	large int  // the number of a large case, or 0: see large.go
+	asked bool // the test has asked whether the case is large
 
 	logged   []string // for the report of a panic
 	cleanups []func()
@@ -151,7 +175,7 @@ func (c *Case) begin(step bool) {
 }
 
 // replay returns a case that makes the given choices, and chooses 0 where they end.
-func (c *Case) replay(given []choices) *Case { return &Case{TB: c.TB, given: given} }
+func (c *Case) replay(given []choices) *Case { return &Case{TB: c.TB, given: given, large: c.large} }
 
 func (c *Case) run(test func(*Case)) {
 	c.made = []choices{{}}
@@ -176,6 +200,9 @@ func (c *Case) fails(test func(*Case)) (failed bool) {
 // shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time would make the report
 // depend on the machine.
 func (c *Case) shrink(test func(*Case), budget int) *Case {
+	if c.large > 0 {
+		budget /= largeCost
+	}
 	progress := true
 	try := func(given []choices) bool {
 		if budget--; budget < 0 {
