@@ -5,7 +5,6 @@ package stage3ab_test
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // alone starts node 1 with a configuration, without other nodes.
-func alone(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...raftharness.Option) *node {
+func alone(t testing.TB, rule explain.Rule, conf raft.ConfState, options ...raftharness.Option) *node {
 	t.Helper()
 	c := raftharness.New(t, rule, options...)
 	c.AtApply = (*node).ApplyChange
@@ -139,17 +138,16 @@ func keys(m map[uint64]bool) []uint64 {
 
 // Random changes have the same result as in the model, and returned configurations never change.
 func TestRandomChangesMatchModel(t *testing.T) {
-	for _, seed := range explain.Seeds(60) {
-		rnd := rand.New(rand.NewPCG(seed, 3))
-		n := alone(t, arithmetic, voters(1, 2, 3))
-		n.Cluster.Note = explain.Replay(t, "3ab", seed)
+	explain.Generate(t, "3ab", 60, func(c *explain.Case) {
+		nodes := 7 + explain.Grows(c, 20, 270)
+		n := alone(c, arithmetic, voters(1, 2, 3))
 		now := raft.ConfState{Voters: []uint64{1, 2, 3}}
 		var shown, kept []raft.ConfState
-		for range 40 {
-			cc := raft.ConfChange{Transition: raft.ConfChangeTransition(rnd.IntN(3))}
-			for range rnd.IntN(4) {
-				cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: raft.ConfChangeType(1 + rnd.IntN(3)),
-					NodeID: uint64(1 + rnd.IntN(7))})
+		for range c.Steps(40) {
+			cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.IntN(3))}
+			for range c.Scale(c.IntN(4), nodes) {
+				cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: raft.ConfChangeType(1 + c.IntN(3)),
+					NodeID: uint64(1 + c.IntN(nodes))})
 			}
 			want, ok := expect(now, cc)
 			n.Cluster.Logf("ApplyConfChange(%v, transition %d)", cc.Changes, cc.Transition)
@@ -163,7 +161,7 @@ func TestRandomChangesMatchModel(t *testing.T) {
 		for i := range shown {
 			n.Cluster.Check(same(shown[i], kept[i]), show(kept[i])+", unchanged", "%s", show(shown[i]))
 		}
-	}
+	})
 }
 
 func set(ids []uint64) map[uint64]bool {

@@ -23,5 +23,6 @@
 //	}
 //
 // [Script.Run] is the generated test of a stage: short random scripts, in which every call of a node is compared with a model of
-// the contracts. Long runs with random faults and delays belong to package rafttest.
+// the contracts. One script in twenty is large (large.go).
+// Long runs with random faults and delays belong to package rafttest.
 package raftharness

@@ -34,8 +34,7 @@ type model struct {
 	yes, no      set    // responses to its campaigns in this term and role
 	counted      set    // the grants that the present campaign has certainly counted
 
-	reads map[uint64]uint64 // for each pending read, the commit index of the cluster when it began
-
+	reading
 	leadership
 	output
 }
@@ -51,11 +50,8 @@ type leadership struct {
 	revoked       bool
 	roundAt       map[uint64]int // the tick at which each round was sent
 	leaseUntil    [maxNodes]int  // by the responses of each member
-	responders    map[batch]set  // the members that have responded since each batch of reads arrived
+	rounds
 }
-
-// batch names forwarded reads.
-type batch struct{ from, number uint64 }
 
 // expected is a message that the next Ready must have, or may have if rules is empty.
 type expected struct {
@@ -105,11 +101,11 @@ func (m *member) started() {
 	last, _ := m.LastIndex()
 	entries, _ := m.Entries(first, last+1, 1<<30)
 	m.model = model{startID: m.serial, term: hard.Term, vote: hard.Vote, commit: max(hard.Commit, m.applied), conf: configOf(conf),
-		log: slices.Concat(m.committed[:first], entries), reads: map[uint64]uint64{},
+		log: slices.Concat(m.committed[:first], entries), reading: reading{sentAfter: map[uint64]uint64{}},
 		output: output{hard: hard, returned: last, durable: last, durableTerm: hard.Term, applying: m.applied, reported: m.applied}}
 	m.wasVoter = !m.conf.members().has(m.id)
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
-		m.noVoteBefore = electionTicks
+		m.noVoteBefore = m.cfg.ElectionTicks
 	}
 	m.do(nil, func() {}, func() {
 		m.check(m.now.HardState.Commit == m.commit && m.now.Applied == m.applied && m.now.SoftState == raft.SoftState{}, "2ac.9",
@@ -130,13 +126,13 @@ func (m *member) tick() {
 	m.do(nil, m.node.Tick, func() {
 		m.ticks++
 		m.waited++
-		if m.transferTicks++; m.transferTicks >= electionTicks {
+		if m.transferTicks++; m.transferTicks >= m.cfg.ElectionTicks {
 			m.transferee = raft.None
 		}
 		if m.before.SoftState.State == raft.StatePreCandidate {
 			m.counted = 0 // it may have begun anew
 		}
-		if m.waited >= electionTicks {
+		if m.waited >= m.cfg.ElectionTicks {
 			m.cause = timeout
 		}
 		if _, can := m.mayCampaign(); can && m.now.SoftState.State != raft.StatePreCandidate && !m.leads() {
@@ -152,7 +148,7 @@ func (m *member) tick() {
 			}
 		}
 	})
-	m.check(m.overdue < 2*electionTicks-1 || !m.has("2aa.6"), "2aa.6", "a campaign after %d ticks without a leader", m.overdue)
+	m.check(m.overdue < 2*m.cfg.ElectionTicks-1 || !m.has("2aa.6"), "2aa.6", "a campaign after %d ticks without a leader", m.overdue)
 }
 
 func (m *member) campaign() {
@@ -179,8 +175,8 @@ func (m *member) receive(msg raft.Message) {
 			m.reportApplied(m.applied)
 		}
 	}
-	if msg.Type == raft.MsgReadIndex && m.leads() {
-		m.responders[batch{msg.From, msg.Context}] |= setOf(m.id)
+	if msg.Type == raft.MsgReadIndex {
+		m.batchArrives(&msg)
 	}
 	var err error
 	m.do(func() string { return rafttest.FormatMessage(&msg) }, func() { err = m.node.Step(msg) }, func() {
@@ -248,13 +244,15 @@ func (m *member) stepped(msg *raft.Message) {
 		}
 	case raft.MsgApp, raft.MsgHeartbeat, raft.MsgSnap:
 		m.check(m.now.SoftState == raft.SoftState{Lead: msg.From}, "2aa.10", "a follower of node %d", msg.From)
-		m.waited, m.overdue, m.noVoteBefore = 0, 0, m.ticks+electionTicks
+		m.waited, m.overdue, m.noVoteBefore = 0, 0, m.ticks+m.cfg.ElectionTicks
 		m.followLeader(msg)
 	case raft.MsgTimeoutNow:
 		if lead == msg.From {
 			m.calledIn = m.term
 			m.obeyCall(role)
 		}
+	case raft.MsgReadIndexResp:
+		m.batchAnswered(msg)
 	case raft.MsgAppResp, raft.MsgHeartbeatResp:
 		if role == raft.StateLeader {
 			m.responded(msg)
@@ -333,15 +331,14 @@ func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
 // responded follows a member's response to its leader.
 func (m *member) responded(msg *raft.Message) {
 	if at, ok := m.roundAt[msg.Context]; ok {
-		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], at+electionTicks*8/10)
+		m.leaseUntil[msg.From] = max(m.leaseUntil[msg.From], at+m.cfg.ElectionTicks*8/10)
 	}
-	for b := range m.responders {
-		m.responders[b] |= setOf(msg.From)
-	}
+	m.acked[msg.From] = max(m.acked[msg.From], msg.Context)
 	m.probing &^= setOf(msg.From)
 	want, got := progressIn(&m.before, msg.From), progressIn(&m.now, msg.From)
 	switch {
 	case msg.Type == raft.MsgHeartbeatResp:
+		m.heartbeats[msg.From] = max(m.heartbeats[msg.From], msg.Context)
 		m.check(got.Inflight >= want.Inflight-1, "5a.7", "at most one append leaves the window")
 	case !msg.Reject:
 		m.match[msg.From] = max(want.Match, msg.Index)
@@ -444,15 +441,6 @@ func (m *member) transferRequested(to uint64, err error) {
 	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
 }
 
-func (m *member) read() {
-	m.serial++
-	m.do(nil, func() {
-		if m.node.ReadIndex(m.serial) == nil {
-			m.reads[m.serial] = uint64(len(m.committed) - 1)
-		}
-	}, func() {})
-}
-
 func (m *member) applyChange(e raft.Entry) {
 	cc, _ := raft.DecodeConfChange(e.Data)
 	var err error
@@ -461,7 +449,7 @@ func (m *member) applyChange(e raft.Entry) {
 		next, possible := m.conf.after(cc)
 		m.check(possible && err == nil && configOf(m.appliedConf) == next, "3ab.1", "the configuration %v; error: %v", next, err)
 		for _, id := range (m.conf.members() &^ next.members()).ids() {
-			m.match[id], m.probing = 0, m.probing&^setOf(id)
+			m.match[id], m.heartbeats[id], m.probing = 0, 0, m.probing&^setOf(id)
 		}
 		if m.conf, m.changed, m.leaseUntil = next, true, [maxNodes]int{}; !next.isVoter(m.transferee) {
 			m.transferee = raft.None
@@ -503,7 +491,7 @@ func (m *member) compareRole() {
 		m.check(m.vote == m.id && m.conf.quorum(m.yes|self), "2aa.4 3ab.6", "no leader: it has the votes of %v only", m.yes|self)
 		m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
 		m.leaders[m.term] = m.id
-		m.leadership = leadership{termStart: m.last() + 1, roundAt: map[uint64]int{}, responders: map[batch]set{}}
+		m.leadership = leadership{termStart: m.last() + 1, roundAt: map[uint64]int{}, rounds: rounds{arrived: map[batch]uint64{}}}
 		m.push(raft.Entry{})
 	case role == raft.StateCandidate, role == raft.StatePreCandidate:
 		if role != was {
@@ -517,6 +505,7 @@ func (m *member) compareRole() {
 
 // compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index that it must have.
 func (m *member) compareLeader() {
+	m.ledUpTo, m.inFlight = m.serial, 0
 	own := progressIn(&m.now, m.id)
 	if own.ID != raft.None {
 		m.match[m.id] = own.Match
@@ -532,8 +521,8 @@ func (m *member) compareLeader() {
 		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6", "at most MaxInflightMessages appends to node %d in flight", p.ID)
 	}
 	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
-	for index := m.last(); index > m.commit && index >= m.termStart; index-- {
-		if m.conf.quorum(setWhere(func(id uint64) bool { return m.match[id] >= index })) {
+	for _, index := range m.match {
+		if index > m.commit && index >= m.termStart && m.conf.quorum(setWhere(func(id uint64) bool { return m.match[id] >= index })) {
 			m.commit = index
 		}
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 // maxNodes is above all node ids of generated cases.
-const maxNodes = 8
+const maxNodes = 12
 
 // set has a bit for each node.
-type set uint8
+type set uint16
 
 func setOf(ids ...uint64) (s set) {
 	for _, id := range ids {
@@ -32,11 +32,11 @@ func setWhere(holds func(id uint64) bool) (s set) {
 }
 
 func (s set) has(id uint64) bool { return s&(1<<id) != 0 }
-func (s set) count() int         { return bits.OnesCount8(uint8(s)) }
+func (s set) count() int         { return bits.OnesCount16(uint16(s)) }
 
 func (s set) ids() (ids []uint64) {
 	for ; s != 0; s &= s - 1 {
-		ids = append(ids, uint64(bits.TrailingZeros8(uint8(s))))
+		ids = append(ids, uint64(bits.TrailingZeros16(uint16(s))))
 	}
 	return ids
 }

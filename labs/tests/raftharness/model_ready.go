@@ -147,14 +147,6 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	m.check(n <= len(due) && (n > 0 || len(due) == 0 || mayWait) && slices.EqualFunc(rd.CommittedEntries, due[:n], sameEntry) &&
 		(n <= 1 || size(due[:n]) <= m.cfg.MaxApplyBytes), "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
 	m.applying += uint64(n)
-
-	for _, r := range rd.ReadStates {
-		committed, pending := m.reads[r.RequestID]
-		m.check(pending, "2ac.2 5c.1", "one answer for read %d", r.RequestID)
-		m.check(committed <= r.Index && r.Index < uint64(len(m.committed)), "3aa.10 5c.3",
-			"a committed read index for read %d, at least %d: that was committed when the read began", r.RequestID, committed)
-		delete(m.reads, r.RequestID)
-	}
 }
 
 // compareMessages checks that a Ready has the expected messages, and no promise without a reason.
@@ -175,13 +167,8 @@ func (m *member) compareMessages(rd *raft.Ready) {
 			rules = map[bool]string{false: "2ab.3 2ca.6 5a.3"}[msg.Reject && msg.Index == 0] // that only tells the term
 		case raft.MsgTimeoutNow:
 			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }), "3aa.2", "no %v", (*message)(msg))
-		case raft.MsgReadIndex:
-			m.check(m.batches[msg.Context] == 0 || m.batches[msg.Context] == m.startID, "5c.3", "a batch number that it didn't use before its restart")
-			m.batches[msg.Context] = m.startID
-		case raft.MsgReadIndexResp:
-			if responders, ok := m.responders[batch{msg.To, msg.Context}]; ok && m.leads() && !m.changed && m.cfg.ReadMode != raft.ReadLease {
-				m.check(m.conf.quorum(responders), "5c.3", "no %v: no quorum has responded since the request arrived", (*message)(msg))
-			}
+		case raft.MsgReadIndex, raft.MsgReadIndexResp:
+			m.compareReadMessage(msg)
 		case raft.MsgProp:
 			for _, e := range msg.Entries {
 				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e), "5a.2",
@@ -204,6 +191,7 @@ func (m *member) compareMessages(rd *raft.Ready) {
 			m.compareReplication(p, rd.Messages)
 		}
 	}
+	m.compareReads(rd.ReadStates)
 	m.expected, m.appended, m.changed = m.expected[:0], false, false
 }
 
@@ -268,6 +256,7 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		if _, known := m.roundAt[msg.Context]; !known {
 			m.roundAt[msg.Context] = m.ticks
 		}
+		m.lastRound = max(m.lastRound, msg.Context)
 		end := msg.Index + uint64(len(msg.Entries))
 		switch msg.Type {
 		case raft.MsgHeartbeat:
@@ -298,8 +287,9 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 	if !m.appended && p.Next >= first {
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
-	idle := p.State == raft.ProgressReplicate && p.Inflight == 0
-	m.check(sent || m.appended || !idle || p.Next > m.last() || p.Next < first, "2ab.12 5a.6", "an append for node %d", p.ID)
+	// The slow version of 5a waits for each acknowledgement.
+	room := p.State == raft.ProgressReplicate && (p.Inflight == 0 || p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6"))
+	m.check(sent || m.appended || !room || p.Next > m.last() || p.Next < first, "2ab.12 5a.6", "an append for node %d", p.ID)
 }
 
 func (m *member) advance() {

@@ -32,8 +32,8 @@ type Script struct {
 type Event func(*world)
 
 const (
-	electionTicks = 5
-	untilIdle     = 200 // rounds of messages
+	electionTicks = 5   // in a small case
+	untilIdle     = 200 // rounds of messages; a large case gets more for each request
 )
 
 // Run runs generated scripts on a few nodes, and compares each call of a node with a model of the contracts. After the
@@ -42,8 +42,11 @@ func (s Script) Run(t *testing.T) {
 	t.Helper()
 	events := slices.Concat([]Event{propose, propose, propose, tick, tick, campaign, campaign, cut, cut, heal, late, late, restart}, s.Events)
 	explain.Generate(t, s.Stage, explain.Cases(600), func(c *explain.Case) {
-		w := newWorld(c, s)
-		for range c.Steps(35) {
+		w, events, steps := newWorld(c, s), events, 35
+		if c.Large() {
+			events, steps = withLargeEvents(events), largeSteps
+		}
+		for range c.Steps(steps) {
 			w.details = nil
 			rounds := explain.Pick(c, untilIdle, untilIdle, untilIdle, untilIdle, 0, 0, 1, 2, 3)
 			explain.Pick(c, events...)(w)
@@ -56,6 +59,7 @@ func (s Script) Run(t *testing.T) {
 		w.recover()
 		w.checkReadies(w.readies)
 	})
+	explain.Generate(t, s.Stage, explain.Cases(100), s.checkQuorums)
 }
 
 // world is one generated case.
@@ -64,6 +68,8 @@ type world struct {
 	script  Script
 	cfg     raft.Config
 	members []*member
+	grows   growth
+	lagging *member // the node that most events concern, or nil
 
 	queue, sent, lost []raft.Message
 	isolated          set
@@ -122,9 +128,20 @@ func newWorld(c *explain.Case, s Script) *world {
 	conf := explain.Pick(c, Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2), Voters(1, 2, 3, 4),
 		raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}}, raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},
 		raft.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 4}})
+	w.grows = explain.Grows(c, longLog, manyReadies, longLog, manyNodes, manyReadies, longTimeouts)
+	if w.grows == manyNodes {
+		conf = explain.Pick(c, Voters(1, 2, 3, 4, 5, 6, 7, 8, 9, 10),
+			raft.ConfState{Voters: []uint64{1, 9, 10}, Learners: []uint64{2, 3, 4, 5, 6, 7, 8}})
+	}
 	w.cfg = raft.Config{ElectionTicks: electionTicks, MaxMessageBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxUncommittedBytes: 1 << 20,
 		MaxInflightMessages: 256}
-	options := ""
+	options, fewBytes := "", uint64(40)
+	if w.grows == longLog {
+		fewBytes = 1500
+	} else if w.grows == longTimeouts {
+		w.cfg.ElectionTicks = explain.Pick(c, 70, 110, 130)
+		options = fmt.Sprint(", ElectionTicks ", w.cfg.ElectionTicks)
+	}
 	option := func(name string, possible bool, oneIn int, set func()) {
 		if c.OneIn(oneIn) && possible {
 			options += ", " + name
@@ -132,13 +149,16 @@ func newWorld(c *explain.Case, s Script) *world {
 		}
 	}
 	option("AsyncStorage", true, 2, func() { w.cfg.AsyncStorage = true })
+	if w.grows == manyReadies { // only then can writes pile up
+		option("AsyncStorage", !w.cfg.AsyncStorage, 2, func() { w.cfg.AsyncStorage = true })
+	}
 	option("DisablePreVote", true, 2, func() { w.cfg.DisablePreVote = true })
 	option("ReadLease", s.Leases, 2, func() { w.cfg.ReadMode = raft.ReadLease })
 	option("DisableCheckQuorum", s.Spares == 0 && w.cfg.ReadMode != raft.ReadLease, 2, func() { w.cfg.DisableCheckQuorum = true })
-	option("MaxMessageBytes 40", true, 2, func() { w.cfg.MaxMessageBytes = 40 })
+	option(fmt.Sprint("MaxMessageBytes ", fewBytes), true, 2, func() { w.cfg.MaxMessageBytes = fewBytes })
 	option("MaxInflightMessages 2", true, 3, func() { w.cfg.MaxInflightMessages = 2 })
-	option("MaxApplyBytes 40", true, 3, func() { w.cfg.MaxApplyBytes = 40 })
-	option("MaxUncommittedBytes 70", true, 4, func() { w.cfg.MaxUncommittedBytes = 70 })
+	option(fmt.Sprint("MaxApplyBytes ", fewBytes), true, 3, func() { w.cfg.MaxApplyBytes = fewBytes })
+	option("MaxUncommittedBytes 70", !c.Large(), 4, func() { w.cfg.MaxUncommittedBytes = 70 })
 	w.sayf("voters %s%s", rafttest.FormatConf(conf), options)
 
 	founders := uint64(len(members(conf)))
@@ -154,13 +174,17 @@ func newWorld(c *explain.Case, s Script) *world {
 			m.Bootstrap(conf)
 		}
 		m.syncedHard, _, _ = m.InitialState()
+		if c.Large() && id <= founders { // the terms soon need more than 16 bits
+			m.syncedHard.Term = 1<<16 - 3
+			m.SetHardState(m.syncedHard)
+		}
 		m.loadSnapshot()
 		w.members = append(w.members, m)
 		m.start()
 	}
 	if c.IntN(8) < 7 {
 		w.sayf("ticks until a leader is elected")
-		for i := 0; i < 4*electionTicks && w.leader() == nil; i++ {
+		for i := 0; i < 4*w.cfg.ElectionTicks && w.leader() == nil; i++ {
 			for _, m := range w.members {
 				m.tick()
 			}
@@ -187,7 +211,12 @@ func (w *world) leader() (newest *member) {
 	return newest
 }
 
-func (w *world) anyNode() *member { return explain.Pick(w.Case, w.members...) }
+func (w *world) anyNode() *member {
+	if w.lagging != nil && !w.OneIn(3) {
+		return w.lagging
+	}
+	return explain.Pick(w.Case, w.members...)
+}
 
 // mostlyLeader draws the node that gets a request.
 func (w *world) mostlyLeader() *member {
@@ -200,11 +229,14 @@ func (w *world) mostlyLeader() *member {
 
 func propose(w *world) {
 	m, n, size := w.mostlyLeader(), explain.Pick(w.Case, 1, 1, 2, 4), explain.Pick(w.Case, 1, 1, 1, 30)
-	w.sayf("node %d: Propose, %d times", m.id, n)
-	for range n {
-		w.serial++
-		m.propose(raft.Entry{Data: fmt.Appendf(nil, "%0*d", size, w.serial)})
-	}
+	m.proposeMany(n, size)
+}
+
+func (m *member) proposeMany(n, size int) {
+	m.burst(fmt.Sprintf("node %d: Propose", m.id), n, func() {
+		m.serial++
+		m.propose(raft.Entry{Data: fmt.Appendf(nil, "%0*d", size, m.serial)})
+	})
 }
 
 // tick ticks one node or all. Leases rely on clocks that run alike.
@@ -213,7 +245,7 @@ func tick(w *world) {
 	if m := w.anyNode(); w.OneIn(2) && w.cfg.ReadMode != raft.ReadLease {
 		nodes, who = []*member{m}, fmt.Sprint("node ", m.id)
 	}
-	n := explain.Pick(w.Case, 1, 1, 2, electionTicks-1, electionTicks, 2*electionTicks-1)
+	n := explain.Pick(w.Case, 1, 1, 2, w.cfg.ElectionTicks-1, w.cfg.ElectionTicks, 2*w.cfg.ElectionTicks-1)
 	w.sayf("%s: %d ticks", who, n)
 	for i := range n {
 		if i > 0 {
@@ -228,7 +260,9 @@ func tick(w *world) {
 func campaign(w *world) {
 	m := w.anyNode()
 	w.sayf("node %d: Campaign()", m.id)
-	m.campaign()
+	if m.campaign(); w.grows == longTimeouts { // its term runs away from the others
+		w.burst("and again", w.Scale(0, 270), m.campaign)
+	}
 }
 
 func cut(w *world) {
@@ -332,7 +366,7 @@ func Compact(w *world) {
 		w.sayf("node %d: its snapshot is unavailable: %v", m.id, m.busy)
 		return
 	}
-	keep := uint64(explain.Pick(w.Case, 0, 0, 1, 2))
+	keep := uint64(w.Scale(explain.Pick(w.Case, 0, 0, 1, 2), 1100))
 	w.sayf("all nodes compact their logs, and keep %d applied entries", keep)
 	for _, m := range w.members {
 		old, _ := m.MemoryStorage.Snapshot()
@@ -395,6 +429,9 @@ func Reconfigure(w *world) {
 	m := w.mostlyLeader()
 	var cc raft.ConfChange
 	n := explain.Pick(w.Case, 1, 1, 1, 2, 3, 0)
+	if w.grows == manyNodes {
+		n = w.Scale(n, 20)
+	}
 	if m.conf.outgoing != 0 && !w.OneIn(3) {
 		n = 0
 	}
@@ -410,15 +447,16 @@ func Reconfigure(w *world) {
 // Read requests read indexes.
 func Read(w *world) {
 	m, n := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader()), explain.Pick(w.Case, 1, 1, 2)
-	w.sayf("node %d: ReadIndex for %d reads, from number %d on", m.id, n, w.serial+1)
-	for range n {
-		m.read()
-	}
+	w.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, w.serial+1), n, m.read)
 }
 
 // run lets each node handle a Ready and delivers the messages, for some rounds or until nothing happens.
 func (w *world) run(rounds int) {
-	for range rounds {
+	limit := rounds
+	if rounds == untilIdle && w.grows != 0 {
+		limit += 5 * int(w.serial)
+	}
+	for range limit {
 		busy := false
 		for _, m := range w.members {
 			busy = m.work() || busy
@@ -529,13 +567,10 @@ func (w *world) recover() {
 		m.pause(false)
 	}
 	for ticks := 0; ticks == 0 || !w.upToDate(); ticks++ {
-		w.members[0].check(ticks < 100*electionTicks, "2aa.13 2ab.12 2ca.3 3aa.11 3ab.10 5a.7",
+		w.members[0].check(ticks < 100*w.cfg.ElectionTicks, "2aa.13 2ab.12 2ca.3 3aa.11 3ab.10 5a.7",
 			"a leader with a vote, whose members have applied its whole log and answered all reads")
 		w.details = nil
-		for _, m := range w.members {
-			m.tick()
-		}
-		w.run(untilIdle)
+		w.tickAll()
 	}
 	leader := w.leader()
 	ids := leader.conf.members().ids()
@@ -552,6 +587,27 @@ func (w *world) recover() {
 		w.run(untilIdle)
 		m.check(len(m.reads) == 0, "5c.1", "a read index without a tick")
 	}
+	if last := w.members[ids[len(ids)-1]-1]; w.has("5c.3") && last != leader {
+		w.readAfterRestart(last)
+	}
+}
+
+// readAfterRestart gives a restarted follower all earlier responses while its first batch of reads
+// is in flight.
+func (w *world) readAfterRestart(m *member) {
+	w.details = nil
+	w.sayf("node %d restarts; 1 tick; ReadIndex; all earlier responses to its reads arrive again", m.id)
+	m.start()
+	w.tickAll()
+	m.read()
+	m.work()
+	for _, msg := range w.sent {
+		if msg.Type == raft.MsgReadIndexResp && msg.To == m.id {
+			m.receive(msg)
+		}
+	}
+	w.run(untilIdle)
+	m.check(len(m.reads) == 0, "5c.1", "a read index without a tick")
 }
 
 func (w *world) upToDate() bool {

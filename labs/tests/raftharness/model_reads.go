@@ -1,0 +1,131 @@
+// The model of reads: which request a response answers, and when an answer is due.
+
+package raftharness
+
+import (
+	"slices"
+
+	"tinykv/raft"
+)
+
+// pendingRead is a read without an answer.
+type pendingRead struct {
+	id        uint64
+	committed uint64 // the commit index of the cluster when the read began
+
+	// A leader needs a round above after, if the read began in its term. The round due is enough.
+	term, after  uint64
+	dueTerm, due uint64
+}
+
+// reading is what a node has asked and learned about reads since its start.
+type reading struct {
+	reads     []pendingRead     // oldest first
+	ledUpTo   uint64            // the node has led since the reads up to this id began
+	sentAfter map[uint64]uint64 // for each batch, the newest read that began before the batch left
+	inFlight  uint64            // the last batch, until its response arrives; 0 is none
+	responses []readResponse    // since the last Ready
+	answerDue bool              // one of them is for the batch in flight
+}
+
+// readResponse is an index for the reads up to an id.
+type readResponse struct{ upTo, index uint64 }
+
+// rounds is what a leader has sent and heard in its term.
+type rounds struct {
+	lastRound  uint64           // the newest round in a Ready
+	acked      [maxNodes]uint64 // the newest round in any response of each member
+	heartbeats [maxNodes]uint64 // the newest round in a response to a heartbeat
+	arrived    map[batch]uint64 // lastRound when each batch first arrived
+}
+
+// batch names forwarded reads.
+type batch struct{ from, number uint64 }
+
+func (m *member) read() {
+	m.serial++
+	m.do(nil, func() {
+		if m.node.ReadIndex(m.serial) != nil {
+			return
+		}
+		r := pendingRead{id: m.serial, committed: uint64(len(m.committed) - 1)}
+		if m.leads() {
+			r.term, r.after = m.term, m.lastRound
+		}
+		m.reads = append(m.reads, r)
+	}, func() {})
+}
+
+// batchArrives follows a MsgReadIndex.
+func (m *member) batchArrives(msg *raft.Message) {
+	b := batch{msg.From, msg.Context}
+	if _, again := m.arrived[b]; m.leads() && !again {
+		m.arrived[b] = m.lastRound
+	}
+}
+
+// batchAnswered follows a MsgReadIndexResp. A response from before a restart answers nothing.
+func (m *member) batchAnswered(msg *raft.Message) {
+	upTo, known := m.sentAfter[msg.Context]
+	if !known {
+		return
+	}
+	m.responses = append(m.responses, readResponse{upTo, msg.Index})
+	if msg.Context == m.inFlight {
+		m.answerDue = m.answerDue || m.before.SoftState == raft.SoftState{Lead: msg.From}
+		m.inFlight = 0
+	}
+}
+
+// confirmed reports whether a quorum has responded to a round above after, or need not.
+func (m *member) confirmed(after uint64) bool {
+	return m.changed || m.cfg.ReadMode == raft.ReadLease ||
+		m.conf.quorum(setWhere(func(id uint64) bool { return id == m.id || m.acked[id] > after }))
+}
+
+// compareReadMessage checks a MsgReadIndex or a MsgReadIndexResp in a Ready.
+func (m *member) compareReadMessage(msg *raft.Message) {
+	if msg.Type == raft.MsgReadIndex {
+		m.check(m.batches[msg.Context] == 0 || m.batches[msg.Context] == m.startID, "5c.3",
+			"a batch number that it didn't use before its restart")
+		m.batches[msg.Context] = m.startID
+		if _, again := m.sentAfter[msg.Context]; !again {
+			m.sentAfter[msg.Context], m.inFlight = m.serial, msg.Context
+		}
+	} else if m.leads() && msg.Term == m.term {
+		after, asked := m.arrived[batch{msg.To, msg.Context}]
+		m.check(asked, "5c.1", "no %v: that node has sent no such batch", (*message)(msg))
+		m.check(m.confirmed(after), "5c.3", "no %v: no quorum has responded to a round that began after the request",
+			(*message)(msg))
+	}
+}
+
+// compareReads checks the answers in a Ready, and that it has all answers that are due.
+func (m *member) compareReads(answers []raft.ReadState) {
+	for _, a := range answers {
+		i := slices.IndexFunc(m.reads, func(r pendingRead) bool { return r.id == a.RequestID })
+		m.check(i >= 0, "2ac.2 5c.1", "one answer for read %d", a.RequestID)
+		r := m.reads[i]
+		m.reads = slices.Delete(m.reads, i, i+1)
+		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "3aa.10 5c.3",
+			"a committed read index for read %d, at least %d: that was committed when the read began", r.id, r.committed)
+		responds := func(o readResponse) bool { return r.id <= o.upTo && a.Index == o.index }
+		m.check(r.id <= m.ledUpTo || slices.ContainsFunc(m.responses, responds), "5c.3",
+			"read %d gets its index from the response to a batch that left after the read began", r.id)
+		m.check(!m.leads() || r.term != m.term || m.confirmed(r.after), "5c.3",
+			"no answer for read %d: no quorum has responded to a round that began after the read", r.id)
+	}
+	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")
+	m.responses, m.answerDue = nil, false
+	if !m.leads() || m.commit < m.termStart {
+		return
+	}
+	for i := range m.reads {
+		switch r := &m.reads[i]; {
+		case r.dueTerm != m.term:
+			r.dueTerm, r.due = m.term, m.lastRound
+		case m.conf.quorum(setWhere(func(id uint64) bool { return id == m.id || m.heartbeats[id] >= r.due })):
+			m.check(false, "2ac.2 3ab.8 5c.1", "an answer for read %d: a quorum has responded to round %d", r.id, r.due)
+		}
+	}
+}
