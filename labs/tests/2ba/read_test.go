@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -362,29 +361,27 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 
 // Random appends, compactions and crashes: with a cache of any size, the log equals a list in memory.
 func TestRandomLogsMatchTheModel(t *testing.T) {
-	for _, seed := range explain.Seeds(30) {
-		rnd := rand.New(rand.NewPCG(seed, 2))
-		cache := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}[rnd.IntN(4)]
-		l := logtest.New(t, replaced, cache)
-		l.Notes = []string{explain.Replay(t, "2ba", seed)}
+	explain.Generate(t, "2ba", 30, func(c *explain.Case) {
+		cache := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}[c.IntN(4)]
+		l := logtest.New(c, replaced, cache)
 		at, list, term := logtest.Start, []raft.Entry(nil), uint64(6)
-		for range 60 {
-			switch rnd.IntN(8) {
+		for range c.Steps(60) {
+			switch c.IntN(8) {
 			case 0:
-				l.Reopen(storetest.Keeps[rnd.IntN(3)])
+				l.Reopen(storetest.Keeps[c.IntN(3)])
 			case 1:
-				if n := rnd.IntN(len(list) + 1); n > 0 {
+				if n := c.IntN(len(list) + 1); n > 0 {
 					at = raftlog.Position{Index: list[n-1].Index, Term: list[n-1].Term}
 					l.Compact(1, at)
 					list = list[n:]
 				}
 			default:
 				keep := len(list)
-				if rnd.IntN(3) == 0 {
-					keep = rnd.IntN(len(list) + 1)
+				if c.IntN(3) == 0 {
+					keep = c.IntN(len(list) + 1)
 					term++
 				}
-				terms := make([]uint64, 1+rnd.IntN(6))
+				terms := make([]uint64, c.Scale(1+c.IntN(6), 1100/(1+keep/100)))
 				for i := range terms {
 					terms[i] = term
 				}
@@ -397,11 +394,11 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 				if len(list) == 0 {
 					break
 				}
-				i := rnd.IntN(len(list))
-				j := i + 1 + rnd.IntN(len(list)-i)
-				n := 1 + rnd.IntN(8)
+				i := c.IntN(len(list))
+				j := i + 1 + c.IntN(len(list)-i)
+				n := c.Scale(1+c.IntN(8), 1100)
 				l.CheckEntries(1, list[i].Index, list[j-1].Index+1, uint64(n*logtest.EntryBytes), list[i:min(j, i+n)])
 			}
 		}
-	}
+	})
 }

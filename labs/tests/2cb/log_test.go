@@ -5,7 +5,6 @@ package stage2cb_test
 import (
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -202,15 +201,13 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 
 // Random appends, compactions and crashes: the log equals a list in memory.
 func TestRandomCompactionsMatchTheModel(t *testing.T) {
-	for _, seed := range explain.Seeds(30) {
-		rnd := rand.New(rand.NewPCG(seed, 3))
-		l := logtest.New(t, logStart, caches[rnd.IntN(len(caches))])
-		l.Notes = []string{explain.Replay(t, "2cb", seed)}
+	explain.Generate(t, "2cb", 30, func(c *explain.Case) {
+		l := logtest.New(c, logStart, caches[c.IntN(len(caches))])
 		truncated, list, term := logtest.Start, []raft.Entry(nil), uint64(6)
-		for range 50 {
-			switch n := rnd.IntN(len(list) + 1); rnd.IntN(5) {
+		for range c.Steps(50) {
+			switch n := c.IntN(len(list) + 1); c.IntN(5) {
 			case 0:
-				l.Reopen([]storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}[rnd.IntN(3)])
+				l.Reopen([]storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}[c.IntN(3)])
 			case 1:
 				if n > 0 {
 					truncated = logtest.At(list[n-1].Index, list[n-1].Term)
@@ -218,18 +215,18 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 				}
 				l.Compact(1, truncated)
 			case 2:
-				l.Compact(1, logtest.At(truncated.Index-rnd.Uint64N(5), truncated.Term+rnd.Uint64N(2)))
+				l.Compact(1, logtest.At(truncated.Index-uint64(c.IntN(5)), truncated.Term+uint64(c.IntN(2))))
 			default:
 				kept := len(list)
-				if rnd.IntN(3) == 0 {
+				if c.IntN(3) == 0 {
 					kept = n
 					term++
 				}
-				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(1+rnd.IntN(6), term)...)
+				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(c.Scale(1+c.IntN(6), 2200/(1+kept/100)), term)...)
 				list = slices.Concat(list[:kept], more)
 			}
 			l.CheckLog(1, truncated, list)
 		}
 		checkPairsLeft(l, len(list))
-	}
+	})
 }

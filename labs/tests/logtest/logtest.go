@@ -163,7 +163,7 @@ func Entries(first uint64, terms ...uint64) []raft.Entry {
 	list := make([]raft.Entry, len(terms))
 	for i, term := range terms {
 		index := first + uint64(i)
-		list[i] = raft.Entry{Index: index, Term: term, Data: fmt.Appendf(nil, "%03d/%03d", index, term)}
+		list[i] = raft.Entry{Index: index, Term: term, Data: fmt.Appendf(nil, "%03d/%03d", index%1000, term)}
 	}
 	return list
 }

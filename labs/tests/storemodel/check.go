@@ -3,6 +3,7 @@
 package storemodel
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -32,7 +33,7 @@ type node struct {
 
 	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
 	records, durableRecords, syncingRecords map[uint64]record
-	owners                                  [len(keys)]*state // the state of each key that the data store has; nil if it has none
+	owners                                  []*state // the state of each key that the data store has; nil if it has none
 
 	files, oldFiles []string // of snapshots that it doesn't install: at the time filesAt, and before
 	filesAt         time.Duration
@@ -347,7 +348,7 @@ func (n *node) checkData(byLoop bool) {
 		n.check(n.regions[id] != nil, "3bb.4", "it has no record of region %d, which no split has created", id)
 		n.learn(n.regions[id], n.records[id].applied)
 	}
-	n.owners = [len(keys)]*state{}
+	n.owners = make([]*state, len(n.keys))
 	for _, id := range ids {
 		r, h := n.records[id], n.regions[id]
 		switch {
@@ -383,9 +384,9 @@ func (n *node) checkData(byLoop bool) {
 			n.check(!in.Region.Range.Overlaps(s.Range) || slices.Contains(in.Region.Merged, id), "2cc.10 3ba.5",
 				"it accepts no snapshot of region %d while region %d has some of its keys", in.RegionID, id)
 		}
-		for k := range keys {
+		for k := range n.keys {
 			if s.holds(k) {
-				n.check(n.owners[k] == nil, "3bb.2 3bc.7", "the key %s is in one region", keys[k])
+				n.check(n.owners[k] == nil, "3bb.2 3bc.7", "the key %s is in one region", n.keys[k])
 				n.owners[k] = s
 			}
 		}
@@ -393,13 +394,13 @@ func (n *node) checkData(byLoop bool) {
 	for k, got := range n.readPairs(snap) {
 		s := n.owners[k]
 		switch {
-		case slices.ContainsFunc(open, func(r region.Range) bool { return r.Contains([]byte(keys[k])) }):
+		case slices.ContainsFunc(open, func(r region.Range) bool { return r.Contains([]byte(n.keys[k])) }):
 			n.owners[k] = nil
 		case s == nil && got != cell{}:
-			n.failf("2cc.10 3ba.9 3bb.9 5d.4", fmt.Sprintf("no key %s: it is in none of its regions", keys[k]), "%q in %v", got, families)
+			n.failf("2cc.10 3ba.9 3bb.9 5d.4", fmt.Sprintf("no key %s: it is in none of its regions", n.keys[k]), "%q in %v", got, families)
 		case s != nil && got != s.data[k]:
 			n.failf("2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2", fmt.Sprintf("after entry %s of region %d, the key %s has %q in %v",
-				storetest.FormatEntry(&s.entry), s.ID, keys[k], s.data[k], families), "%q", got)
+				storetest.FormatEntry(&s.entry), s.ID, n.keys[k], s.data[k], families), "%q", got)
 		}
 	}
 }
@@ -418,13 +419,14 @@ func (n *node) readRecords(snap engine.Snapshot) []uint64 {
 	return ids
 }
 
-func (n *node) readPairs(snap engine.Snapshot) (data [len(keys)]cell) {
+func (n *node) readPairs(snap engine.Snapshot) []cell {
+	data := make([]cell, len(n.keys))
 	for f, cf := range families {
 		it, err := snap.Iterator(cf, engine.IterOptions{})
 		n.Must("opening an iterator", err)
 		for ok := it.First(); ok; ok = it.Next() {
-			k := slices.Index(keys[:], string(it.Key()))
-			if k < 0 {
+			k, known := slices.BinarySearch(n.keys, string(it.Key()))
+			if !known {
 				n.check(false, "", "no key %q", it.Key())
 			}
 			data[k][f] = "=" + string(it.Value())
@@ -466,7 +468,7 @@ func (n *node) checkView(v *replica.View) {
 
 // see records that a client has seen some keys in a state.
 func (w *world) see(s *state, within region.Range) {
-	for k, key := range keys {
+	for k, key := range w.keys {
 		if within.Contains([]byte(key)) {
 			w.seen[k] = max(w.seen[k], s.versions[k])
 		}
@@ -474,8 +476,8 @@ func (w *world) see(s *state, within region.Range) {
 }
 
 // checkRead checks a read of the data store as it is now. seen is what clients had seen when the read began.
-func (n *node) checkRead(name, rules string, within region.Range, seen *versions) {
-	for k, key := range keys {
+func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
+	for k, key := range n.keys {
 		if !within.Contains([]byte(key)) {
 			continue
 		}
@@ -491,7 +493,7 @@ func (w *world) checkLeases() {
 	for _, n := range w.nodes {
 		for _, id := range w.ids {
 			if n.Running() && n.Views[id].LeaseUntil > n.Clock() {
-				n.checkRead("a reader with the lease", "2bc.7 3bb.8 3bc.3 5c.7 5e.6", n.Views[id].Region.Range, &w.seen)
+				n.checkRead("a reader with the lease", "2bc.7 3bb.8 3bc.3 5c.7 5e.6", n.Views[id].Region.Range, w.seen)
 			}
 		}
 	}
@@ -513,6 +515,7 @@ func (n *node) checkIdle() {
 	if applies {
 		return
 	}
+	n.checkAnswered()
 	// A file may wait for its peer's next turn, which a tick brings unless the peer hibernates.
 	if n.Clock() > n.filesAt {
 		n.oldFiles, n.files, n.filesAt = n.files, nil, n.Clock()
@@ -535,6 +538,28 @@ func (n *node) checkIdle() {
 		if commit := n.logs[id].Hard.Commit; r.applied < commit {
 			next, err := n.Log.Entries(id, r.applied+1, r.applied+2, 1)
 			n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3", "region %d applies the committed entries up to %d", id, commit)
+		}
+	}
+}
+
+// checkAnswered checks that no request waits although its answer is known.
+func (n *node) checkAnswered() {
+	for _, r := range n.pending() {
+		if r.node != n {
+			continue
+		}
+		v := n.Views[r.regionID]
+		r.waitsIn = cmp.Or(r.waitsIn, v.Term)
+		switch w := r.write; {
+		case r.leaderOnly && !v.Leads():
+			n.check(false, "2bc.4", "an answer to %s: the peer doesn't lead", r.Name)
+		case w == nil:
+		case w.applied != nil && w.applied.entry.Index <= v.Applied.Index:
+			n.check(false, "2bb.5 2cc.13 5d.3", "an answer to %s: its entry is applied", r.Name)
+		case r.waitsIn < v.Applied.Term:
+			n.check(false, "2bb.6 2cc.13 5d.3", "an answer to %s: an entry of a later term is applied", r.Name)
+		case r.cancelled && !v.Leads():
+			n.check(false, "2bb.8", "an answer to %s: it is cancelled, and the peer doesn't lead", r.Name)
 		}
 	}
 }

@@ -30,6 +30,22 @@ type request struct {
 	refusal  *refusal // if the store must refuse it, unless a tick comes first
 	at       time.Duration
 	answered func(a *replica.Answer)
+
+	write      *write // nil for other requests
+	leaderOnly bool   // it is a read that only a leader serves
+	cancelled  bool
+	waitsIn    uint64 // the peer's term when its store was first idle after the request
+}
+
+// pending returns the requests that wait for an answer, oldest first. A restart drops them.
+func (w *world) pending() []*request {
+	w.open = slices.DeleteFunc(w.open, func(r *request) bool { return r.Answered() || r.starts != r.node.starts })
+	return slices.Clone(w.open)
+}
+
+func (r *request) cancel() {
+	r.cancelled = true
+	r.node.Cancel(r.Request, r.regionID)
 }
 
 // write is a request to write. Its first value identifies it.
@@ -57,7 +73,7 @@ func refuseAs[E error](rules string, more ...func(E) bool) *refusal {
 func (n *node) request(name string, rc store.RequestContext, anyPeer bool, impossible *refusal, event func(id uint64) store.Event) *request {
 	r := &request{Request: n.Request(name, event), node: n, starts: n.starts, regionID: rc.RegionID, at: n.Clock(),
 		answered: func(*replica.Answer) {}}
-	n.requests[r.ID] = r
+	n.requests[r.ID], n.open = r, append(n.open, r)
 	n.sayf("store %d: %s", n.ID, r.Name)
 	if !n.Running() {
 		r.starts = -1
@@ -129,7 +145,7 @@ func (n *node) oddContext(h *history) (store.RequestContext, string) {
 
 // ownKeys returns the keys of a region. Each region has at least one.
 func (s *state) ownKeys() []string {
-	return slices.DeleteFunc(slices.Clone(keys[:]), func(key string) bool { return !s.Range.Contains([]byte(key)) })
+	return slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return !s.Range.Contains([]byte(key)) })
 }
 
 func (s *state) splitKeys() []string { return s.ownKeys()[1:] }
@@ -150,9 +166,12 @@ func Write(w *world) {
 		rc.Epoch, odd = region.Epoch{}, ", at any epoch"
 	}
 	term := explain.Pick(w.c, 0, 0, 0, 0, n.View(rc.RegionID).Term, storetest.FirstTerm+1)
-	for range explain.Pick(w.c, 1, 1, 2, 4) {
+	w.repeat(explain.Pick(w.c, 1, 1, 2, 4), func() {
 		w.serial++
 		b := storetest.PutBatch(explain.Pick(w.c, own...), fmt.Sprint(w.serial))
+		for _, key := range own[:min(len(own), w.c.Scale(0, w.size.keys))] {
+			b.Put(families[0], []byte(key), fmt.Append(nil, w.serial))
+		}
 		switch key, cf := []byte(explain.Pick(w.c, own...)), explain.Pick(w.c, families[:]...); w.c.IntN(10) {
 		case 5, 6:
 			b.Put(families[1], key, nil)
@@ -161,11 +180,11 @@ func Write(w *world) {
 		case 8:
 			b.DeleteRange(cf, key, explain.Pick(w.c, h.last().Range.End, nil))
 		case 9:
-			b.Delete(cf, []byte(explain.Pick(w.c, keys[:]...)))
+			b.Delete(cf, []byte(explain.Pick(w.c, w.keys...)))
 		}
 		n.write(h, rc, term, b)
 		w.add(odd)
-	}
+	})
 }
 
 func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine.Batch) *request {
@@ -180,7 +199,7 @@ func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine
 			impossible = refuseAs[*region.KeyNotInRegionError]("2bb.3")
 		}
 	}
-	name := fmt.Sprintf("write %s to region %d", storetest.FormatBatch(b), rc.RegionID)
+	name := fmt.Sprintf("write %.120s to region %d", storetest.FormatBatch(b), rc.RegionID)
 	if term != 0 {
 		if name += fmt.Sprintf(" in term %d only", term); term != n.View(rc.RegionID).Term {
 			impossible = refuseAs[*region.StaleCommandError]("2bb.2")
@@ -189,6 +208,7 @@ func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine
 	w.request = n.request(name, rc, false, impossible, func(id uint64) store.Event {
 		return store.Write{ID: id, RequestContext: rc, Term: term, Batch: b}
 	})
+	w.request.write = w
 	w.answered = func(a *replica.Answer) {
 		switch {
 		case a.Err == nil:
@@ -207,26 +227,31 @@ func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine
 func Read(w *world) {
 	n := w.asked(w.region)
 	rc, odd := n.oddContext(w.region)
-	n.read(w.region, rc, false)
-	w.add(odd)
+	w.repeat(1, func() {
+		n.read(w.region, rc, false)
+		w.add(odd)
+	})
 }
 
 // ReplicaRead reads the region on any store.
 func ReplicaRead(w *world) {
 	n := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...))
 	rc, odd := n.oddContext(w.region)
-	n.read(w.region, rc, true)
-	w.add(odd)
+	w.repeat(1, func() {
+		n.read(w.region, rc, true)
+		w.add(odd)
+	})
 }
 
 func (n *node) read(h *history, rc store.RequestContext, anyReplica bool) *request {
 	name := fmt.Sprint(map[bool]string{true: "replica "}[anyReplica], "read of region ", rc.RegionID)
 	r := n.request(name, rc, anyReplica, nil, func(id uint64) store.Event { return store.Read{ID: id, RequestContext: rc, AnyReplica: anyReplica} })
-	seen, before := n.seen, n.promised[rc.RegionID]
+	r.leaderOnly = !anyReplica
+	seen, before := slices.Clone(n.seen), n.promised[rc.RegionID]
 	r.answered = func(a *replica.Answer) {
 		if i := slices.IndexFunc(h.states, func(s *state) bool { return s.Epoch == rc.Epoch }); a.Err == nil {
 			n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
-			n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.states[i].Range, &seen)
+			n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.states[i].Range, seen)
 			n.check(anyReplica || n.cfg.Raft.ReadMode == raft.ReadLease || n.confirmedAfter(h, before), "2bc.2",
 				"%s waits for a round of heartbeats that begins after its arrival", r.Name)
 		}
@@ -254,16 +279,10 @@ func Cancel(w *world) {
 			defer ask(w)
 		}
 	}
-	var pending []*request
-	for id := range uint64(len(w.requests)) {
-		if r := w.requests[id+1]; !r.Answered() && r.starts == r.node.starts {
-			pending = append(pending, r)
-		}
-	}
-	if pending != nil {
+	if pending := w.pending(); len(pending) > 0 {
 		r := explain.Pick(w.c, pending[0], pending[len(pending)-1])
 		w.sayf("store %d: cancel request %d", r.node.ID, r.ID)
-		r.node.Cancel(r.Request, r.regionID)
+		r.cancel()
 	}
 }
 
@@ -420,17 +439,20 @@ func Overtake(w *world) {
 	}
 }
 
-// Split splits the region at one or two keys. The split may be impossible.
+// Split splits the region at one or two keys, or at many in a large case. The split may be impossible.
 func Split(w *world) { w.split(w.region) }
 
 func (w *world) split(h *history) {
 	from := h.last().splitKeys()
 	if w.c.OneIn(8) || len(from) == 0 {
-		from = keys[1:]
+		from = w.keys[1:]
 	}
 	at := []string{explain.Pick(w.c, from...)}
 	if second := explain.Pick(w.c, from...); w.c.OneIn(3) {
 		at = append(at, second)
+	}
+	if w.size.keys > 0 && len(w.ids) < 10 && w.c.OneIn(2) {
+		at = from[max(0, len(from)-18):]
 	}
 	w.asked(h).split(h, at)
 }

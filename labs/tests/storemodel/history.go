@@ -18,9 +18,9 @@ import (
 	"tinykv/raft"
 )
 
-// The keys of all writes and splits, and the first and the last column family of clients.
+// The keys of all writes and splits in a small case, and the first and the last column family of clients.
 var (
-	keys     = [...]string{"a", "a0", "b", "b0", "c", "d", "e"}
+	fewKeys  = []string{"a", "a0", "b", "b0", "c", "d", "e"}
 	families = [...]engine.CF{engine.Default, engine.ClientCFs[len(engine.ClientCFs)-1]}
 )
 
@@ -28,14 +28,15 @@ var (
 type cell [len(families)]string
 
 // versions counts the writes of each key.
-type versions [len(keys)]int
+type versions []int
 
 // state is a region after an entry.
 type state struct {
 	region.Region
 	conf     raft.ConfState
 	merging  *replica.Merging
-	data     [len(keys)]cell // only the keys of the region count
+	keys     []string // of the whole case, ascending
+	data     []cell   // only the keys of the region count; states share it and versions
 	versions versions
 
 	entry     raft.Entry
@@ -59,7 +60,7 @@ func (h *history) hasMember(p region.Peer) bool {
 	return !h.merged && slices.Contains(h.last().Peers, p)
 }
 
-func (s *state) holds(k int) bool { return s.Range.Contains([]byte(keys[k])) }
+func (s *state) holds(k int) bool { return s.Range.Contains([]byte(s.keys[k])) }
 
 func (s *state) String() string { return describe(s.Region, s.conf, s.merging) }
 
@@ -155,6 +156,7 @@ func (n *node) applyEntry(h *history, s *state) bool {
 
 func (n *node) applyWrite(s *state, c *command.Write) bool {
 	var w *write
+	s.data, s.versions = slices.Clone(s.data), slices.Clone(s.versions)
 	for op := range c.Batch.Ops() {
 		end := op.Value
 		if op.Kind != engine.OpDeleteRange {
@@ -162,7 +164,7 @@ func (n *node) applyWrite(s *state, c *command.Write) bool {
 		}
 		touched := region.Range{Start: op.Key, End: end}
 		n.check(s.Range.Intersect(touched).Equal(touched), "2bb.3", "no entry with keys outside the region: %s", storetest.FormatEntry(&s.entry))
-		for k, key := range keys {
+		for k, key := range s.keys {
 			if touched.Contains([]byte(key)) {
 				s.versions[k]++
 				s.data[k][slices.Index(families[:], op.CF)] = map[bool]string{true: "=" + string(op.Value)}[op.Kind == engine.OpPut]
@@ -249,7 +251,8 @@ func (n *node) applyMerge(s *state, source *history) bool {
 	n.check(!source.merged && from.merging != nil && from.merging.Target == s.ID && from.merging.TargetEpoch == s.Epoch && canMerge(&from.Region, &s.Region),
 		"3bc.4", "no CommitMerge of %v into %v", from, s)
 	source.merged = true
-	for k := range keys {
+	s.data, s.versions = slices.Clone(s.data), slices.Clone(s.versions)
+	for k := range s.keys {
 		if from.holds(k) {
 			s.data[k], s.versions[k] = from.data[k], from.versions[k]
 		}
@@ -277,7 +280,7 @@ func precedes(a, b *region.Region) bool {
 // batch returns the region's pairs.
 func (s *state) batch() *engine.Batch {
 	b := new(engine.Batch)
-	for k, key := range keys {
+	for k, key := range s.keys {
 		for f, cf := range families {
 			if value, ok := strings.CutPrefix(s.data[k][f], "="); ok && s.holds(k) {
 				b.Put(cf, []byte(key), []byte(value))

@@ -3,6 +3,7 @@
 package storemodel
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -53,7 +54,8 @@ func (s Script) Run(t *testing.T) {
 			}
 		}()
 		w := newWorld(c, s, !shrinking)
-		for range c.Steps(20) {
+		events := slices.Concat(events, w.largeEvents(len(events)))
+		for range c.Steps(cmp.Or(w.size.steps, 20)) {
 			w.ForgetSteps(0)
 			turns := explain.Pick(c, untilIdle, untilIdle, untilIdle, untilIdle, untilIdle, 0, 0, 1, 2, 3)
 			w.focus()
@@ -77,6 +79,8 @@ type world struct {
 	c      *explain.Case
 	script Script
 	cfg    store.Config
+	size   size
+	keys   []string // of all writes and splits, ascending
 	nodes  []*node
 	cuts   []link
 	serial uint64 // numbers values, starts, regions and peers
@@ -90,7 +94,8 @@ type world struct {
 	ids      []uint64 // of all regions, ascending
 	writes   map[string]*write
 	requests map[uint64]*request
-	seen     versions // clients have seen these, so no read may return older ones
+	open     []*request // see pending
+	seen     versions   // clients have seen these, so no read may return older ones
 }
 
 // link is a fault of the network. It affects the messages from and to one store: of one region and type, or of all if these are 0.
@@ -102,6 +107,8 @@ type link struct {
 
 func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w := &world{c: c, script: s, serial: 10, regions: map[uint64]*history{}, writes: map[string]*write{}, requests: map[uint64]*request{}}
+	w.size = explain.Grows(c, sizes...)
+	w.serial += uint64(w.size.regions)
 	w.cfg.Raft.ElectionTicks = electionTicks
 	if c.OneIn(2) {
 		w.cfg.Raft.ReadMode = raft.ReadLease
@@ -114,7 +121,10 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 		s.Config(&w.cfg)
 	}
 	stores := explain.Pick(c, 3, 3, 3, 2, 1)
-	options := storetest.Options{Stores: stores, Spares: 1, Regions: explain.Pick(c, 1, 2, 2, 3), CacheBytes: explain.Pick[uint64](c, 0, 1, 150),
+	if c.Large() {
+		stores = explain.Pick(c, 3, 3, 3, 5)
+	}
+	options := storetest.Options{Stores: stores, Spares: 1, Regions: cmp.Or(w.size.regions, explain.Pick(c, 1, 2, 2, 3)), CacheBytes: explain.Pick[uint64](c, 0, 1, 150),
 		Rule: reporter{w}, Quiet: quiet, Config: func(cfg *store.Config) {
 			w.serial++
 			cfg.Rand = rand.New(rand.NewPCG(w.serial, 1))
@@ -131,8 +141,10 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w.Network, w.ChunkBytes = w.deliver, explain.Pick(c, 0, 20)
 	w.Before = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].before(e) }
 	w.After = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].after(e) }
+	w.keys = w.allKeys()
+	w.seen = make(versions, len(w.keys))
 	for _, r := range w.Regions() {
-		first := state{Region: r}
+		first := state{Region: r, keys: w.keys, data: make([]cell, len(w.keys)), versions: slices.Clone(w.seen)}
 		for _, p := range r.Peers {
 			first.conf.Voters = append(first.conf.Voters, p.ID)
 		}
@@ -327,10 +339,8 @@ func (w *world) unfinished() (*node, string) {
 			}
 		}
 	}
-	for id := range uint64(len(w.requests)) {
-		if r := w.requests[id+1]; !r.Answered() && r.starts == r.node.starts {
-			return r.node, r.Name + " gets an answer"
-		}
+	if pending := w.pending(); len(pending) > 0 {
+		return pending[0].node, pending[0].Name + " gets an answer"
 	}
 	return nil, ""
 }
@@ -361,7 +371,12 @@ func (w *world) finish() {
 		return nil, ""
 	})
 	w.tickUntil(progress, "", w.unfinished)
-	for _, h := range w.live() {
+	live := w.live()
+	if w.c.Large() {
+		w.serveAll()
+		live = live[max(0, len(live)-3):]
+	}
+	for _, h := range live {
 		n, s := w.leader(h), h.last()
 		w.succeeds("2bc.3", n.read(h, n.context(h), false))
 		other := s.Peers[0]
