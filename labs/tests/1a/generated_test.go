@@ -68,6 +68,17 @@ func sortPairs(list []pair) {
 // Some keys are prefixes of others. Some have the extreme bytes, or those that the engine uses itself.
 var generatedKeys = []string{"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300)}
 
+// mostKeys is the number of additional keys in a large case.
+const mostKeys = 1100
+
+// moreKeys returns n keys between a and ab.
+func moreKeys(n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprintf("a-%04d", i))
+	}
+	return keys
+}
+
 func TestGeneratedHistories(t *testing.T) {
 	shared, cases := open(t, snapshotHoldsEngine), 0
 	explain.Generate(t, "1a", 60, func(c *explain.Case) {
@@ -87,7 +98,7 @@ func TestGeneratedHistories(t *testing.T) {
 			[]engine.CF{engine.Meta, engine.Lock, engine.Write})
 		var all []engine.Op
 		for _, cf := range g.cfs {
-			for _, key := range generatedKeys {
+			for _, key := range slices.Concat(generatedKeys, moreKeys(explain.Grows(c, mostKeys))) {
 				all = append(all, del(cf, key))
 			}
 		}
@@ -130,6 +141,16 @@ func (g *generator) bound() string { return explain.Pick(g.c, "", g.key(), g.key
 
 func (g *generator) write() {
 	var ops []engine.Op
+	if g.c.Large() && g.c.OneIn(3) {
+		cf, deletes := explain.Pick(g.c, g.cfs...), g.c.OneIn(4)
+		for _, key := range moreKeys(g.c.Scale(0, mostKeys)) {
+			if deletes {
+				ops = append(ops, del(cf, key))
+			} else {
+				ops = append(ops, put(cf, key, key))
+			}
+		}
+	}
 	for range 1 + g.c.IntN(5) {
 		cf, key, value := explain.Pick(g.c, g.cfs...), g.key(), strings.Repeat(fmt.Sprint(g.c.IntN(10)), explain.Pick(g.c, 1, 0, 3, 5000))
 		if len(ops) > 0 && g.c.OneIn(2) {

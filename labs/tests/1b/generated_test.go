@@ -27,7 +27,7 @@ func TestGeneratedRequests(t *testing.T) {
 		}
 		g.store.heal()
 		for _, g.cf = range slices.Sorted(maps.Keys(g.model)) {
-			all := query{cf: g.cf, limit: 99}
+			all := query{cf: g.cf, limit: raw.MaxScanLimit}
 			want, _ := g.pairs(all)
 			g.rule = roundTrip
 			g.requireScan(all, want...)
@@ -77,6 +77,9 @@ func (g *generator) key() string {
 }
 
 func (g *generator) keys() (keys []string) {
+	for i := range g.c.Scale(0, 1100) {
+		keys = append(keys, fmt.Sprintf("a-%04d", i))
+	}
 	for range 1 + g.c.IntN(4) {
 		keys = append(keys, g.key())
 	}
@@ -149,7 +152,7 @@ func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 }
 
 func (g *generator) put() {
-	key, value, ttl := g.key(), g.value(), g.timeToLive()
+	key, value, ttl := g.key(), strings.Repeat("v", g.c.Scale(0, 70_000))+g.value(), g.timeToLive()
 	g.step("RawPut(%s%s, %s, ttl %d)", inCF(g.cf), q(key), q(value), ttl)
 	r, err := g.kv.RawPut(g.ctx(), &kvrpcpb.RawPutRequest{Cf: g.cf, Key: []byte(key), Value: []byte(value), Ttl: ttl})
 	if g.succeeded(failureOf(r, err), roundTrip) {
@@ -163,8 +166,13 @@ func (g *generator) batchPut() {
 		request.Pairs = append(request.Pairs, &kvrpcpb.KvPair{Key: []byte(key), Value: []byte(g.value())})
 	}
 	n := len(request.Pairs)
-	for range explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1) {
-		request.Ttls = append(request.Ttls, g.timeToLive())
+	count := explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1)
+	for i := range count {
+		if i < count-5 { // one of so many would be invalid
+			request.Ttls = append(request.Ttls, uint64(1+i/(n/2)))
+		} else {
+			request.Ttls = append(request.Ttls, g.timeToLive())
+		}
 	}
 	g.invalid = g.invalid || len(request.Ttls) > 1 && len(request.Ttls) != n
 	g.step("RawBatchPut(%s%s, ttls %v)", inCF(g.cf), list(plain(request.Pairs)), request.Ttls)
@@ -251,6 +259,9 @@ func (g *generator) scan() {
 		s.start, s.end = s.end, s.start
 	}
 	s.limit = explain.Pick[uint32](g.c, 9, 1, 2, 3, 1, 2, 9, 0, raw.MaxScanLimit, raw.MaxScanLimit+1)
+	if s.limit < raw.MaxScanLimit {
+		s.limit += uint32(g.c.Scale(0, 1090))
+	}
 	g.invalid = g.invalid || s.limit > raw.MaxScanLimit
 	want, visited := g.pairs(s)
 	if got, f := g.harness.scan(s); g.succeeded(f, exactScan) {
@@ -267,6 +278,9 @@ func (g *generator) swap() {
 	g.cf = ""
 	e, has := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())
+	if len(e.value) > 100 && g.c.OneIn(2) { // it differs only at the end
+		s.previous = e.value[:len(e.value)-1] + "?"
+	}
 	holds := s.absent != has && (s.absent || e.value == s.previous)
 	const text = "succeed %v, previous_not_exist %v, previous_value %q"
 	r, f := g.harness.swap(s)

@@ -26,6 +26,7 @@ func TestGeneratedHeartbeats(t *testing.T) {
 	explain.Generate(t, "3ca", 200, func(c *explain.Case) {
 		m := newModel(c)
 		sent := []cluster.RegionInfo{m.view[1]}
+		sent = append(sent, m.fill(c)...)
 		for range c.Steps(25) {
 			// Most heartbeats differ little from an earlier one, or from the view.
 			info := explain.Pick(c, sent...)
@@ -33,7 +34,7 @@ func TestGeneratedHeartbeats(t *testing.T) {
 				info = known
 			}
 			for range 1 + c.IntN(3) {
-				info = vary(c, info)
+				info = m.vary(c, info)
 			}
 			sent = append(sent, info)
 			m.deliver(info)
@@ -42,8 +43,8 @@ func TestGeneratedHeartbeats(t *testing.T) {
 }
 
 // vary changes one thing in a heartbeat.
-func vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInfo {
-	r := &info.Region
+func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInfo {
+	r, bounds, stores := &info.Region, m.bounds, m.stores
 	switch c.IntN(10) {
 	case 0:
 		info.ApproximateSize = explain.Pick[uint64](c, 0, 1, 10, 1<<33)
@@ -54,7 +55,7 @@ func vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInfo {
 	case 3:
 		r.Epoch.ConfVer += uint64(1 - c.IntN(4)/3)
 		r.Peers = nil
-		for first, i := c.IntN(stores), c.IntN(3); i >= 0; i-- {
+		for first, i := c.IntN(stores), c.Scale(c.IntN(3), stores-3); i >= 0; i-- {
 			store := uint64(1 + (first+i)%stores)
 			r.Peers = append(r.Peers, region.Peer{ID: explain.Pick[uint64](c, 10, 10, 20) + store, StoreID: store})
 		}
@@ -131,12 +132,45 @@ func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Regio
 // model is a view under test, and the heartbeats that it should have kept.
 type model struct {
 	*harness
-	view map[uint64]cluster.RegionInfo
+	view   map[uint64]cluster.RegionInfo
+	bounds []string
+	stores int
 }
 
 func newModel(c *explain.Case) *model {
 	first := cluster.RegionInfo{Region: parse(c, "1 .-. 1/1 11 11 5").Region}
-	return &model{newHarness(c, newest), map[uint64]cluster.RegionInfo{1: first}}
+	return &model{newHarness(c, newest), map[uint64]cluster.RegionInfo{1: first}, bounds, stores}
+}
+
+// fill gives a large case more stores, and many regions between the bounds g and t. It returns the
+// heartbeats of some of them.
+func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
+	n := explain.Grows(c, 20, 70, 270, 1100, 70, 20)
+	if n == 0 {
+		return nil
+	}
+	for m.stores < 10 {
+		m.stores++
+		change, err := m.PutStore(cluster.Store{ID: uint64(m.stores), Address: fmt.Sprintf("127.0.0.%d:20160", m.stores)})
+		m.Must("PutStore", err)
+		m.Commit(change)
+	}
+	m.Logf("heartbeats of the regions 100 to %d, from h0000 to h%04d, at the epoch 1/2; the last two at 1/3", 99+n, n)
+	delete(m.view, 1)
+	m.bounds = slices.Clone(bounds)
+	for i := range n {
+		peer := region.Peer{ID: uint64(11 + i%m.stores), StoreID: uint64(1 + i%m.stores)}
+		info := cluster.RegionInfo{Leader: peer, Term: 5, Region: region.Region{ID: uint64(100 + i), Peers: []region.Peer{peer},
+			Epoch: region.Epoch{ConfVer: 1, Version: 2 + uint64(i/(n-2))},
+			Range: region.Range{Start: fmt.Appendf(nil, "h%04d", i), End: fmt.Appendf(nil, "h%04d", i+1)}}}
+		_, got := m.send(info)
+		m.Check(got == "ok", "ok", "%s", got)
+		if m.view[info.Region.ID] = info; i == 1 || i == n-3 {
+			some, m.bounds = append(some, info), append(m.bounds, string(info.Region.Range.Start))
+		}
+	}
+	slices.Sort(m.bounds)
+	return some
 }
 
 // within returns the regions of the model that overlap keys, in key order.
@@ -182,7 +216,7 @@ func (m *model) deliver(info cluster.RegionInfo) {
 		}
 		m.view[r.ID] = info
 	}
-	m.same(func() string { return "the view" }, m.within(region.Range{}), m.ScanRegions(region.Range{}, 99))
+	m.same(func() string { return "the view" }, m.within(region.Range{}), m.ScanRegions(region.Range{}, 9999))
 	if m.Rule = reported; refusals == nil {
 		m.Check(fmt.Sprint(result) == fmt.Sprint(want), fmt.Sprintf("%+v", want), "%+v", result)
 	}
@@ -203,7 +237,7 @@ func (m *model) checkLookups(c *explain.Case) {
 		m.same(func() string { return fmt.Sprintf("RegionByID(%d)", id) }, one(info, ok), one(m.RegionByID(id)))
 	}
 	m.Check(m.RegionCount() == len(m.view), fmt.Sprint(len(m.view), " regions"), "%d", m.RegionCount())
-	key := func() []byte { return []byte(explain.Pick(c, bounds...) + explain.Pick(c, "", "", "\x00", "\xff")) }
+	key := func() []byte { return []byte(explain.Pick(c, m.bounds...) + explain.Pick(c, "", "", "\x00", "\xff")) }
 	at := key()
 	here, before := m.within(region.Range{Start: at, End: append(slices.Clip(at), 0)}), []cluster.RegionInfo(nil)
 	for _, info := range m.view {
@@ -213,7 +247,7 @@ func (m *model) checkLookups(c *explain.Case) {
 	}
 	m.same(func() string { return fmt.Sprintf("RegionByKey(%q)", at) }, here, one(m.RegionByKey(at)))
 	m.same(func() string { return fmt.Sprintf("PreviousRegion(%q)", at) }, before, one(m.PreviousRegion(at)))
-	keys, limit := region.Range{Start: at, End: key()}, explain.Pick(c, 9, 1, 2, 3, 0, -1)
+	keys, limit := region.Range{Start: at, End: key()}, c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
 	want := m.within(keys)
 	m.same(func() string { return fmt.Sprintf("ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit) },
 		want[:max(0, min(limit, len(want)))], m.ScanRegions(keys, limit))

@@ -19,7 +19,7 @@ func TestGeneratedPatrols(t *testing.T) {
 	explain.Generate(t, "3cb", 1000, func(c *explain.Case) {
 		m := newModel(c)
 		fates := map[string][]uint64{}
-		for range c.Steps(2 + c.IntN(7)) {
+		for range c.Steps(2 + c.IntN(7) + explain.Grows(c, 10, 18, 10, 70)) {
 			fate := explain.Pick(c, "", "", "", "", "", "", "lost", "silent", "drained", "busy")
 			fates[fate] = append(fates[fate], m.join(c))
 		}
@@ -62,7 +62,7 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 			m.patrol(false)
 			m.CarryOut()
 		}
-		for range c.Steps(1 + c.IntN(6)) {
+		for range c.Steps(1 + c.IntN(6) + explain.Grows(c, 10, 18)) {
 			m.join(c)
 		}
 		for range c.Steps(8) {
@@ -123,6 +123,9 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 		}
 	}
 	count, size := explain.Pick(c, 1, 1, 2, 5, 12), explain.Pick[uint64](c, 96<<20, 96<<20, 0, 1<<20, 500<<20)
+	if odd && len(m.stores) < 30 {
+		count = c.Scale(count, 70)
+	}
 	for i := range count {
 		id := m.NewID()
 		r := cluster.RegionInfo{Term: 1, ApproximateSize: size, Region: region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1},
@@ -163,6 +166,9 @@ func newModel(c *explain.Case) *model {
 	opts := balance.Options{
 		Replicas: explain.Pick(c, 3, 3, 3, 5, 1), AddLimit: explain.Pick(c, 100, 2, 1), DownAfter: time.Minute,
 		LocationLabels: []string{"zone", "rack"}[:c.IntN(3)],
+	}
+	if c.Large() {
+		opts.Replicas = explain.Pick(c, 3, 5, 7, 11)
 	}
 	m := &model{harness: newHarness(c, 1, opts), opts: opts}
 	m.Logf("Replicas %d, AddLimit %d, LocationLabels %v", opts.Replicas, opts.AddLimit, opts.LocationLabels)

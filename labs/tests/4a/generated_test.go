@@ -33,7 +33,7 @@ func TestGeneratedKeys(t *testing.T) {
 			checkEncoding(c, h, key)
 			checkOrder(h, key, ts, last, lastTS)
 			last, lastTS = key, ts
-			key = key[:len(key)-c.IntN(min(len(key), 2)+1)] + explain.Pick(c, pieces...)
+			key = key[:len(key)-c.IntN(min(len(key), 2)+1)] + strings.Repeat(explain.Pick(c, pieces...), c.Scale(1, 17))
 		}
 	})
 }
@@ -106,6 +106,10 @@ func TestGeneratedHistories(t *testing.T) {
 	explain.Generate(t, "4a", 400, func(c *explain.Case) {
 		h := newHarness(c, asOf)
 		keys := explain.Pick(c, []string{"a", "b", "c"}, []string{"", "\x00", "\xff"}, []string{"abcdefgh", "abcdefg", "abcdefgh\x00"})
+		if c.Large() && c.OneIn(3) {
+			long := strings.Repeat("k", 1100)
+			keys = []string{long + "a", long + "b", long}
+		}
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
 		model := map[string][]record{} // the newest first
 		for range c.Steps(c.IntN(12)) {
@@ -118,6 +122,9 @@ func TestGeneratedHistories(t *testing.T) {
 			near := []uint64{first, math.MaxUint64 - 1, 1}
 			for _, r := range model[key] {
 				near = append(near, r.CommitTS, r.StartTS)
+			}
+			if c.Large() && len(near) > 4 && c.OneIn(2) { // the ends of the history
+				near = []uint64{near[3], near[len(near)-1], first}
 			}
 			value := h.checkRead(c, key, model[key], explain.Pick(c, near...)+explain.Pick[uint64](c, 1, 1, 0, 2)-1)
 			h.Rule = copies
@@ -138,6 +145,9 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 	gap, age, hint := explain.Pick[uint64](c, 1, 1, 2, 5), explain.Pick[uint64](c, 1, 2, 4, 9), c.IntN(8)
 	size, overlapped, damaged := explain.Pick(c, 1, 0, 300), c.OneIn(5), c.OneIn(40)
 	count, steps := 1+c.IntN(8)/7*14, h.Steps()
+	if len(records) < 100 {
+		count = c.Scale(count, explain.Grows(c, 270, 270, 1100))
+	}
 	for i := range count {
 		r := record{Version: mvcc.Version{CommitTS: first + gap, Write: mvcc.Write{Kind: kind}}, damaged: damaged}
 		if len(records) > 0 {

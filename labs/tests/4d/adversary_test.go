@@ -20,11 +20,35 @@ import (
 // generatedKeys are in three regions: keys with the same first letter are in the same one.
 var generatedKeys = []string{"a", "aa", "b", "c"}
 
+// size says what is large in a case. It is zero in a small one.
+type size struct {
+	keys     int // more keys, in up to 20 more regions, and as many transactions that lock them
+	attempts int // that meet a lock, and commits that come too early
+}
+
+var sizes = []size{
+	{keys: 20}, {attempts: 20}, {keys: 70}, {attempts: 70}, {keys: 270}, {keys: 20}, {attempts: 20},
+	{keys: 70}, {attempts: 270}, {keys: 20}, {keys: 1100},
+}
+
+// moreKeys returns the additional keys of a large case, in their order.
+func (a *adversary) moreKeys() (keys []string) {
+	for i := range a.size.keys {
+		keys = append(keys, fmt.Sprintf("%c%c%c", 'd'+i*20/a.size.keys, '0'+i%60/10, '0'+i%10))
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// seldom reports true once in n times. It is rarer in a large case, which would otherwise end early.
+func (a *adversary) seldom(n int) bool { return a.c.OneIn(n * (1 + a.size.keys + a.size.attempts)) }
+
 // adversary implements percolator.Cluster.
 type adversary struct {
 	percolator.Cluster // nil: no test needs its other methods
 	explain.History
-	c *explain.Case
+	c    *explain.Case
+	size size
 
 	now, startTS uint64
 	fresh        uint64   // a timestamp that was allocated after the last answer of a store, or 0
@@ -52,11 +76,16 @@ type adversary struct {
 	prewritten            bool // a part is
 	allPrewritten         bool
 	primaryFailed         bool
+	tooEarly              int    // commits of the primary
 	outcome               string // what Commit has said
 }
 
 func newAdversary(c *explain.Case) *adversary {
-	return &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
+	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
+	if a.size = explain.Grows(c, sizes...); c.Large() {
+		a.now = 9999
+	}
+	return a
 }
 
 func (a *adversary) begin() *percolator.Transaction {
@@ -82,7 +111,7 @@ func (a *adversary) call(format string, args ...any) {
 
 // fail draws whether a call fails. The errors of a cluster may be wrapped.
 func (a *adversary) fail(oneIn int, errs ...error) error {
-	if !a.mayFail || !a.c.OneIn(oneIn) {
+	if !a.mayFail || !a.seldom(oneIn) {
 		return nil
 	}
 	a.failure = explain.Pick(a.c, append([]error{errCluster}, errs...)...)
@@ -130,7 +159,12 @@ func names(keys [][]byte) (all []string) {
 	return all
 }
 
-func list(keys []string) string { return strings.Trim(fmt.Sprintf("%.3s", keys), "[]") }
+func list(keys []string) string {
+	if n := len(keys); n > 8 {
+		return fmt.Sprintf("%s … %.3s (%d keys)", list(keys[:3]), keys[n-1], n)
+	}
+	return strings.Trim(fmt.Sprintf("%.3s", keys), "[]")
+}
 
 func sameKeys(a, b []string) bool {
 	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))), slices.Compact(slices.Sorted(slices.Values(b))))
@@ -166,6 +200,9 @@ func (a *adversary) checkResolved() {
 // lock draws a lock of another transaction on a key, or nil. Its primary tells its kind.
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
+	if a.c.Large() { // few transactions with many locks each, or many with few
+		start = uint64(100 + a.attempt + a.c.IntN(1+a.size.keys*int(start%2)))
+	}
 	if slices.Contains(a.passed, start) {
 		return nil
 	}
@@ -245,7 +282,7 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 }
 
 func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, _ error) {
-	a.call("get %s at %d, past the locks of %d", join(keys), read.TS, read.Resolved)
+	a.call("get %s at %d, past the locks of %d", list(names(keys)), read.TS, read.Resolved)
 	a.nextAttempt(names(keys))
 	a.require(ownWrites, read.TS == a.readTS && !read.IgnoreLocks, fmt.Sprint("a read at ", a.readTS, " that sees locks"))
 	a.require(patient, slices.Equal(slices.Compact(slices.Sorted(slices.Values(read.Resolved))), slices.Compact(slices.Sorted(slices.Values(a.passed)))),
@@ -256,7 +293,11 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	}
 	for _, key := range slices.Compact(slices.Sorted(slices.Values(names(keys)))) {
 		pair := txn.Pair{Key: []byte(key)}
-		switch answer := a.c.IntN(6); {
+		answer := a.c.IntN(6)
+		if a.attempt < a.size.attempts || a.attempt == 0 && a.size.keys > 0 && answer > 0 {
+			answer = 5
+		}
+		switch {
 		case answer == 0:
 			continue
 		case answer < 3:
@@ -303,7 +344,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		a.minCommitTS, a.firstTS = a.fresh, a.fresh
 	}
 	a.require(later, !req.AsyncCommit && !req.OnePC || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
-	if result.Unanswered = a.c.OneIn(4); result.Unanswered {
+	if result.Unanswered = a.c.OneIn(4 * (1 + a.size.attempts)); result.Unanswered {
 		a.Logf("  -> a request got no answer, and may still arrive")
 		a.unanswered, a.locked = true, slices.Clone(a.keys)
 	}
@@ -331,11 +372,12 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 	part := percolator.Part{Mutations: mutations}
 	var keys []string
 	for _, m := range mutations {
-		if keys = append(keys, string(m.Key)); a.c.OneIn(3) {
+		keys = append(keys, string(m.Key))
+		if a.seldom(3) || a.attempt < a.size.attempts || a.attempt == 0 && a.size.keys > 0 && m.Key[0]%2 == 0 {
 			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
 		}
 	}
-	ts, agrees := req.MinCommitTS+explain.Pick[uint64](a.c, 0, 1, 5), !a.c.OneIn(5)
+	ts, agrees := req.MinCommitTS+explain.Pick[uint64](a.c, 0, 1, 5), !a.seldom(5)
 	switch {
 	case len(part.Locked) > 0:
 		a.left = append(a.left, keys...)
@@ -362,7 +404,8 @@ func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, com
 		"all keys are prewritten, and then passed with the primary first")
 	a.require(fast, a.commitTS == 0 && !a.async, "no second phase, because the transaction is committed")
 	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS, fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
-	if a.fresh = 0; a.c.OneIn(3) {
+	if a.fresh = 0; a.c.OneIn(3) || a.tooEarly < a.size.attempts {
+		a.tooEarly++
 		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
 		a.Logf("  -> CommitTSExpiredError, at least %d", a.minCommitTS)
 		return nil, fmt.Errorf("store 1: %w", &txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})

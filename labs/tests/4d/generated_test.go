@@ -45,14 +45,17 @@ func TestGeneratedReads(t *testing.T) {
 					a.values[key] = *value
 				}
 			}
-			a.Logf("BatchGet(%s)", join(keys))
+			for _, key := range a.moreKeys() {
+				keys, a.left = append(keys, explain.Input(key)), append(a.left, key)
+			}
+			a.Logf("BatchGet(%s)", list(names(keys)))
 			unchanged := a.Unchanged("the list of keys", keys)
 			got, err := core.BatchGet(c.Context(), keys)
 			a.Logf("BatchGet returns")
 			if a.checkError(err); err != nil {
 				return
 			}
-			a.require(ownWrites, len(a.left) == 0, "the client reads "+strings.Join(a.left, " "))
+			a.require(ownWrites, len(a.left) == 0, "the client reads "+list(a.left))
 			a.Check(fmt.Sprintf("%q", got) == fmt.Sprintf("%q", a.values), fmt.Sprintf("%q", a.values), "%q", got)
 			unchanged()
 		}
@@ -66,6 +69,8 @@ func TestGeneratedCommits(t *testing.T) {
 		mode := explain.Pick(c, percolator.TwoPhase, percolator.AsyncCommit, percolator.OnePhase)
 		a.keys = slices.Clone(generatedKeys[:1+c.IntN(len(generatedKeys))])
 		a.async, a.onePhase = mode != percolator.TwoPhase, mode == percolator.OnePhase
+		a.keys = append(a.keys, a.moreKeys()...)
+		a.async = a.async && len(a.keys) <= 256
 		if c.OneIn(8) { // too long for an async commit
 			a.keys[len(a.keys)-1] += strings.Repeat("k", 5000)
 			a.async = false

@@ -66,6 +66,40 @@ func TestGeneratedQueues(t *testing.T) {
 		h, m := newHarness(c, cycles), &model{holder: map[string]uint64{}, woken: map[string]uint64{}}
 		keys, transactions := []string{"a", "b", "c", "d"}[:2+c.IntN(3)], []uint64{10, 20, 30, 40, 50}[:3+c.IntN(3)]
 		var lastID uint64
+		add := func(ts uint64, key string, holder uint64) {
+			if holder != m.holder[key] {
+				m.holder[key], m.woken[key] = holder, 0
+			}
+			lastID++
+			w := lockwait.Wait{ID: lastID, StartTS: ts, Key: []byte(key), LockedBy: holder, Tag: fmt.Append(nil, lastID)}
+			h.Rule, h.added[w.ID] = cycles, w
+			var wants []string
+			for _, cycle := range m.cycles(w) {
+				wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
+			}
+			if wants == nil {
+				wants, m.requests = []string{"ok"}, append(m.requests, w)
+			}
+			h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
+		}
+		shape := explain.Grows(c, "a chain", "one key", "one transaction", "a chain")
+		n := uint64(c.Scale(0, 270))
+		for i := range n {
+			switch key := fmt.Sprint("k", i); {
+			case shape == "one key": // the oldest transaction comes last
+				add(1000-i, "a", 10)
+			case shape == "one transaction" && i < n-1:
+				add(10, key, 100+i)
+			case shape == "one transaction":
+				add(10, key, 20)
+			case i == 0:
+				add(10, key, 101)
+			case i < n-1:
+				add(100+i, key, 101+i)
+			default:
+				add(100+i, key, 20)
+			}
+		}
 		for range c.Steps(30) {
 			key, ts := explain.Pick(c, keys...), explain.Pick(c, transactions...)
 			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
@@ -74,20 +108,7 @@ func TestGeneratedQueues(t *testing.T) {
 				if ts == holder || m.woken[key] > 0 && holder == m.holder[key] && ts < holder {
 					continue // an older transaction doesn't wait for a reserved key
 				}
-				if holder != m.holder[key] {
-					m.holder[key], m.woken[key] = holder, 0
-				}
-				lastID++
-				w := lockwait.Wait{ID: lastID, StartTS: ts, Key: []byte(key), LockedBy: holder, Tag: fmt.Append(nil, lastID)}
-				h.Rule, h.added[w.ID] = cycles, w
-				var wants []string
-				for _, cycle := range m.cycles(w) {
-					wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
-				}
-				if wants == nil {
-					wants, m.requests = []string{"ok"}, append(m.requests, w)
-				}
-				h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
+				add(ts, key, holder)
 			case "released":
 				h.Rule = byAge
 				h.expect("released "+key, m.release(key))

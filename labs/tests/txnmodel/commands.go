@@ -27,6 +27,7 @@ func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
 	// A case with one key reaches long histories, and one with many async commits their corners (swarm testing, Groce et al. 2012).
 	s.names, s.asyncOneIn = keys[:explain.Pick(c, 1, 1, 2, 3)], explain.Pick(c, 8, 2, 1)
+	s.fill()
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
 		commands = append(commands, s.get, s.get, s.get, s.prewrite, s.commit, s.rollback, s.invalid)
@@ -49,7 +50,7 @@ func (s *store) keys() []string {
 		i := s.c.IntN(len(left))
 		drawn, left = append(drawn, left[i]), slices.Delete(left, i, i+1)
 	}
-	return drawn
+	return s.withBulk(drawn)
 }
 
 // start draws a transaction, often one that has left a trace on the key, or that is younger than all of these.
@@ -132,6 +133,12 @@ func (s *store) read(command string, keys ...string) (txn.Read, *line) {
 	near := s.start(explain.Pick(s.c, s.names...))
 	read := txn.Read{TS: explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10, 999, 999, txn.Latest, txn.Latest, txn.MaxTimestamp)}
 	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
+	if n := s.c.Scale(0, len(s.bulk)); n > 0 {
+		l.text += fmt.Sprintf(" --resolved=7…%d", n+6)
+		for i := range uint64(n) {
+			read.Resolved = append(read.Resolved, 7+i)
+		}
+	}
 	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
 		switch start := s.start(explain.Pick(s.c, s.names...)); {
 		case slices.Contains(read.Resolved, start) || slices.Contains(read.Committed, start):
@@ -153,6 +160,9 @@ type answer struct {
 
 func (s *store) get() {
 	key := explain.Pick(s.c, s.names...)
+	if s.bulk != nil && s.c.OneIn(2) {
+		key = explain.Pick(s.c, s.bulk...)
+	}
 	read, l := s.read("get", key)
 	input := explain.Input(key)
 	s.run(s.rules.Get, l.text, []any{input, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
@@ -172,7 +182,11 @@ func (s *store) scan() {
 			l.text += fmt.Sprintf(" --%s=%s", []string{"from", "to"}[i], *bound)
 		}
 	}
-	if options.Limit = explain.Pick[uint32](s.c, 100, 1, 2, 100, 1, 2, 3, 0, math.MaxUint32); options.Limit != 100 {
+	options.Limit = explain.Pick[uint32](s.c, 100, 1, 2, 100, 1, 2, 3, 0, math.MaxUint32)
+	if s.bulk != nil && s.c.OneIn(2) {
+		options.Limit = uint32(len(s.bulk) - 1)
+	}
+	if options.Limit != 100 {
 		l.text += fmt.Sprint(" --limit=", options.Limit)
 	}
 	s.run(s.rules.Scan, l.text, []any{options, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
@@ -186,7 +200,16 @@ func (s *store) prewrite() {
 	req := txn.PrewriteRequest{StartTS: s.start(names[0]), Primary: explain.Input(names[0]), TTL: 1000, TxnSize: uint64(len(names))}
 	l := s.line("prewrite %d", req.StartTS)
 	pessimistic := s.c.OneIn(5)
-	for _, name := range names {
+	for i, name := range names {
+		if isBulk(name) && i > 0 {
+			m := req.Mutations[0]
+			m.Key = explain.Input(name)
+			req.Mutations = append(req.Mutations, m)
+			if i == len(s.bulk)-1 {
+				l.text += " … " + name
+			}
+			continue
+		}
 		m := txn.Mutation{Key: explain.Input(name), Op: explain.Pick(s.c, txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert,
 			txn.OpCheckNotExists)}
 		l.text += " " + map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}[m.Op] + name
@@ -195,6 +218,9 @@ func (s *store) prewrite() {
 		}
 		if m.Op == txn.OpPut || m.Op == txn.OpInsert {
 			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long", fmt.Sprint(req.StartTS/10), "255-bytes", "256-bytes")
+			if !isBulk(name) && s.c.Large() && s.c.OneIn(4) {
+				value = "70000-bytes"
+			}
 			if l.text += "=" + value; value != "" { // gRPC decodes an empty value as nil
 				m.Value = explain.Input(scripttest.Value(value))
 			}
@@ -253,7 +279,14 @@ func (s *store) lock() {
 	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: s.start(names[0]), TTL: 1000}
 	req.ForUpdateTS = explain.Pick(s.c, req.StartTS, req.StartTS+12, req.StartTS+25, req.StartTS-6, s.latest(names[0])+1, s.after(names[0], 1))
 	l := s.line("lock %d %d", req.StartTS, req.ForUpdateTS)
-	for _, name := range names {
+	for i, name := range names {
+		if isBulk(name) && i > 0 {
+			req.Keys = append(req.Keys, txn.LockKey{Key: explain.Input(name), NotExists: req.Keys[0].NotExists})
+			if i == len(s.bulk)-1 {
+				l.text += " … " + name
+			}
+			continue
+		}
 		k := txn.LockKey{Key: explain.Input(name), NotExists: s.c.OneIn(10)}
 		req.Keys, l.text = append(req.Keys, k), l.text+" "+map[bool]string{true: "!"}[k.NotExists]+name
 	}
@@ -279,7 +312,7 @@ func (s *store) unlock() {
 	names := s.someKeys()
 	start, input := s.start(names[0]), inputs(names)
 	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
-	s.run(s.rules.Unlock, fmt.Sprintf("unlock %d %d %s", start, forUpdateTS, strings.Join(names, " ")), input,
+	s.run(s.rules.Unlock, fmt.Sprintf("unlock %d %d %s", start, forUpdateTS, list(names)), input,
 		func(snap engine.Snapshot) (any, *engine.Batch, error) {
 			batch, err := txn.UnlockKeys(snap, input, start, forUpdateTS)
 			return nil, batch, err
@@ -297,7 +330,7 @@ func (s *store) unlock() {
 // someKeys draws keys for a command that ends a transaction. Now and then one is there twice.
 func (s *store) someKeys() []string {
 	names := s.keys()
-	if s.c.OneIn(10) {
+	if s.c.OneIn(10) && !isBulk(names[0]) {
 		names = append(names, names[0])
 	}
 	return names
@@ -310,7 +343,7 @@ func (s *store) commit() {
 	if s.c.OneIn(20) {
 		commitTS = explain.Pick[uint64](s.c, start-1, 0, txn.MaxTimestamp+1, txn.Latest)
 	}
-	s.run(s.rules.Commit, fmt.Sprintf("commit %d %s %s", start, tsText(commitTS), strings.Join(names, " ")), input,
+	s.run(s.rules.Commit, fmt.Sprintf("commit %d %s %s", start, tsText(commitTS), list(names)), input,
 		func(snap engine.Snapshot) (any, *engine.Batch, error) {
 			batch, err := txn.Commit(snap, input, start, commitTS)
 			return nil, batch, err
@@ -322,7 +355,7 @@ func (s *store) commit() {
 func (s *store) rollback() {
 	names := s.someKeys()
 	start, input := s.start(names[0]), inputs(names)
-	s.run(s.rules.Rollback, fmt.Sprintf("rollback %d %s", start, strings.Join(names, " ")), input,
+	s.run(s.rules.Rollback, fmt.Sprintf("rollback %d %s", start, list(names)), input,
 		func(snap engine.Snapshot) (any, *engine.Batch, error) {
 			batch, err := txn.Rollback(snap, input, start)
 			return nil, batch, err
@@ -334,7 +367,14 @@ func (s *store) rollback() {
 func (s *store) resolve() {
 	names, ended := s.someKeys(), map[uint64]uint64{}
 	var pairs []string
-	for _, key := range names {
+	for i, key := range names {
+		if lock := s.now[key].Lock; isBulk(key) && i > 0 {
+			if lock != nil && !s.now[names[0]].lockedBy(lock.StartTS) {
+				ended[lock.StartTS] = lock.StartTS % 2 * (lock.StartTS + 1)
+				pairs = append(pairs[:1], "and the others: even ones 0, odd ones 1 later")
+			}
+			continue
+		}
 		start := s.start(key)
 		if _, has := ended[start]; !has {
 			ended[start] = explain.Pick(s.c, 0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start), txn.MaxTimestamp+1)
@@ -342,7 +382,7 @@ func (s *store) resolve() {
 		}
 	}
 	input := inputs(names)
-	s.run(s.rules.Resolve, fmt.Sprintf("resolve %s on %s", strings.Join(pairs, ", "), strings.Join(names, " ")), []any{input, ended},
+	s.run(s.rules.Resolve, fmt.Sprintf("resolve %s on %s", strings.Join(pairs, ", "), list(names)), []any{input, ended},
 		func(snap engine.Snapshot) (any, *engine.Batch, error) {
 			batch, err := txn.Resolve(snap, input, ended)
 			return nil, batch, err

@@ -56,6 +56,7 @@ type store struct {
 	now    state
 
 	names      []string // the keys of this case
+	bulk       []string // see bulkPrefix
 	asyncOneIn int
 }
 
@@ -146,7 +147,8 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 		for _, err := range errs {
 			wants = append(wants, errorText(err))
 		}
-		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(slices.Compact(wants), " or "), "%s", errorText(got.err))
+		wants = slices.Compact(wants)
+		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(wants[:min(len(wants), 4)], " or "), "%s", errorText(got.err))
 		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
 		return
 	}

@@ -1,0 +1,96 @@
+// Large cases: commands with hundreds of keys, and keys with hundreds of records.
+
+package txnmodel
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/labs/tests/explain"
+)
+
+// size says what a large case begins with: more keys, or records on each of the usual keys.
+type size struct{ keys, records int }
+
+var sizes = []size{
+	{keys: 70}, {records: 70}, {keys: 270}, {records: 270}, {keys: 70}, {keys: 20}, {keys: 270},
+	{keys: 1100}, {records: 1100}, {keys: 70}, {records: 20},
+}
+
+// bulkPrefix begins the additional keys of a large case. They sort between a and ab. A command has
+// all of them or none, and treats them alike. Otherwise one of them would always make it fail.
+const bulkPrefix = "a-"
+
+func isBulk(key string) bool { return strings.HasPrefix(key, bulkPrefix) }
+
+// fill stores what a large case begins with.
+func (s *store) fill() {
+	size, batch := explain.Grows(s.c, sizes...), &engine.Batch{}
+	if size.keys > 0 {
+		s.fillKeys(batch, size.keys)
+	} else if size.records > 0 {
+		s.fillRecords(batch, size.records)
+	}
+	if batch.Len() > 0 {
+		s.Must("writing the batch", s.engine.Write(batch, engine.Buffered))
+		s.load()
+	}
+}
+
+func (s *store) fillKeys(batch *engine.Batch, n int) {
+	has := explain.Pick(s.c, "a value", "a value", "a delete", "the lock of its own transaction")
+	for i := range n {
+		s.bulk = append(s.bulk, fmt.Sprintf("%s%04d", bulkPrefix, i))
+		key := mvcc.NewKey([]byte(s.bulk[i]))
+		switch has {
+		case "a value":
+			mvcc.PutWrite(batch, key, 8, mvcc.Write{Kind: mvcc.KindPut, StartTS: 7, ShortValue: fmt.Append(nil, i)})
+		case "a delete":
+			mvcc.PutWrite(batch, key, 8, mvcc.Write{Kind: mvcc.KindDelete, StartTS: 7})
+		default:
+			mvcc.PutLock(batch, key, mvcc.Lock{Kind: mvcc.KindDelete, Primary: []byte("p"), StartTS: uint64(7 + i), TTL: 1000})
+		}
+	}
+	s.Logf("# each of the keys %s has %s", list(s.bulk), has)
+}
+
+func (s *store) fillRecords(batch *engine.Batch, n int) {
+	kind := explain.Pick(s.c, mvcc.KindRollback, mvcc.KindPut, mvcc.KindLock)
+	for _, name := range s.names {
+		for i := range uint64(n) {
+			w := mvcc.Write{Kind: kind, StartTS: 10 + 10*i}
+			if i == 0 || kind == mvcc.KindPut {
+				w.Kind, w.ShortValue = mvcc.KindPut, fmt.Append(nil, i)
+			} else if i == 1 {
+				w.Kind = mvcc.KindRollback
+			}
+			commitTS := w.StartTS
+			if w.Kind != mvcc.KindRollback {
+				commitTS += 5
+			}
+			mvcc.PutWrite(batch, mvcc.NewKey([]byte(name)), commitTS, w)
+		}
+	}
+	s.Logf("# on %s, transaction 10 has put a value, and the transactions 20, 30, … %d have left a %v record",
+		list(s.names), 10*n, kind)
+}
+
+// withBulk may put the additional keys before the keys of a command, or in their place.
+func (s *store) withBulk(names []string) []string {
+	if s.bulk == nil {
+		return names
+	}
+	return explain.Pick(s.c, names, s.bulk, slices.Concat(s.bulk, names), slices.Concat(s.bulk, names))
+}
+
+// list returns keys for a report.
+func list(keys []string) string {
+	n := len(keys) - len(slices.DeleteFunc(slices.Clone(keys), isBulk))
+	if n > 2 {
+		keys = slices.Concat(keys[:1], []string{"…"}, keys[n-1:])
+	}
+	return strings.Join(keys, " ")
+}
