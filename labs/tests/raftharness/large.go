@@ -55,28 +55,34 @@ func diverge(w *world) {
 	w.isolated, w.muted, old.slowDisk = setOf(old.id), 0, slow
 	w.sayf("only node %d is isolated; its writes wait: %v", old.id, slow)
 	old.proposeMany(1, 1)
-	elect := func() {
-		w.sayf("ticks until another leader is elected")
-		for i := 0; i < 4*w.cfg.ElectionTicks && (w.leader() == nil || w.leader() == old); i++ {
-			w.tickAll()
-		}
-	}
-	elect()
+	w.electOtherThan(old)
 	next := w.mostlyLeader()
 	next.proposeMany(1, 1)
 	if w.run(untilIdle); next != old && w.OneIn(2) { // the next leader must search for the common entry
-		w.sayf("node %d restarts", next.id)
-		next.start()
-		elect()
+		w.restartLeader(next, old)
 	}
 	w.reconnect(old)
+}
+
+func (w *world) electOtherThan(old *member) {
+	w.sayf("ticks until a new leader is elected")
+	for i := 0; i < 4*w.cfg.ElectionTicks && (w.leader() == nil || w.leader() == old); i++ {
+		w.tickAll()
+	}
+}
+
+// restartLeader waits for a new term. The leader of that term is not old, which may be nil.
+func (w *world) restartLeader(leader, old *member) {
+	w.sayf("node %d restarts", leader.id)
+	leader.start()
+	w.electOtherThan(old)
 }
 
 // lag lets requests pile up behind a node that is cut off or slow, or behind lost responses.
 func lag(w *world) {
 	m := w.anyNode()
 	w.isolated, w.muted = 0, 0
-	switch w.IntN(4) {
+	switch w.IntN(5) {
 	case 0:
 		w.isolated = setOf(m.id)
 		w.sayf("only node %d is isolated", m.id)
@@ -84,20 +90,25 @@ func lag(w *world) {
 		m.slowDisk = true
 		w.sayf("all links work, and the writes of node %d wait", m.id)
 	default:
-		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgHeartbeatResp)
+		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
 		w.sayf("the network loses each %v, and nothing else", w.muted)
 	}
-	if w.muted == raft.MsgHeartbeatResp {
+	w.lagging = m
+	ownEvent := func() { // the stage's own events meet the backlog
+		explain.Pick(w.Case, w.script.Events...)(w)
+		w.run(untilIdle)
+	}
+	if ownEvent(); w.muted == raft.MsgHeartbeatResp {
 		Read(w)
 	} else {
 		w.mostlyLeader().proposeMany(1, 1)
 	}
 	w.run(untilIdle)
-	w.lagging = m
-	for range 2 { // the stage's own events meet the backlog
-		explain.Pick(w.Case, w.script.Events...)(w)
-		w.run(untilIdle)
+	if w.muted == raft.MsgAppResp && w.OneIn(2) { // a new leader inherits the backlog
+		w.restartLeader(w.mostlyLeader(), nil)
 	}
+	ownEvent()
+	ownEvent()
 	if w.lagging = nil; w.grows == longTimeouts {
 		w.sayf("all nodes: %d ticks", w.cfg.ElectionTicks)
 		for range w.cfg.ElectionTicks {

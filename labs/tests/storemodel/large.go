@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
@@ -17,21 +18,24 @@ type size struct {
 	turns    int // in a row, each with one request
 	keys     int // more in the first region
 	regions  int
-	steps    int // of the script, if it must be shorter than usual
+	steps    int // of the script, if it must be shorter than largeSteps
 }
+
+// largeSteps is the length of a large script, whose steps do much more than those of a small one.
+const largeSteps = 10
 
 // sizes take turns. The expensive ones are rare.
 var sizes = []size{
-	{requests: 270}, {regions: 20, steps: 10}, {turns: 20}, {keys: 270, steps: 10},
-	{requests: 1100, steps: 8}, {regions: 70, steps: 4}, {turns: 70, steps: 10},
-	{requests: 270}, {regions: 10}, {turns: 20}, {keys: 20}, {requests: 70}, {regions: 10}, {requests: 70},
+	{requests: 270}, {regions: 20}, {turns: 20}, {keys: 270}, {requests: 1100}, {regions: 70, steps: 4},
+	{turns: 70}, {requests: 270}, {regions: 10}, {requests: 130}, {keys: 1100, steps: 1}, {requests: 270},
+	{regions: 20}, {requests: 70},
 }
 
 // allKeys returns the keys of a case with these regions. Each region has at least one.
 func (w *world) allKeys() []string {
 	all := slices.Clone(fewKeys)
 	for i := range w.size.keys {
-		all = append(all, fmt.Sprintf("a-%03d", i))
+		all = append(all, fmt.Sprintf("a-%04d", i))
 	}
 	for _, r := range w.Regions()[1:] {
 		all = append(all, string(r.Range.Start))
@@ -40,21 +44,38 @@ func (w *world) allKeys() []string {
 	return slices.Compact(all)
 }
 
-// largeEvents returns what a large case adds to its n events: half as many again.
-func (w *world) largeEvents(n int) []Event {
-	switch {
-	case w.size.regions > 0:
-		return slices.Repeat([]Event{everywhere}, n/2)
-	case w.c.Large():
-		return slices.Repeat([]Event{backlog}, n/2)
+// fill writes all keys of the first region, and sends them to the empty store in large chunks.
+func (w *world) fill() {
+	h, b := w.regions[1], new(engine.Batch)
+	w.serial++
+	for _, key := range h.last().ownKeys() {
+		b.Put(families[0], []byte(key), fmt.Append(nil, w.serial))
 	}
-	return nil
+	n := w.leader(h)
+	n.write(h, n.context(h), 0, b)
+	w.run(untilIdle)
+	w.ChunkBytes = 0
+	n.changePeer(h, raft.ConfChangeAddLearner, w.newPeer(uint64(len(w.nodes))))
+	w.add("; 3 ticks")
+	w.tick(3)
+}
+
+// withLargeEvents returns the events of a large case. Half of them are its own.
+func (w *world) withLargeEvents(events []Event) []Event {
+	own := Event(backlog)
+	if w.size.regions > 0 {
+		own = everywhere
+	}
+	return slices.Concat(events, slices.Repeat([]Event{own}, len(events)))
 }
 
 // repeat makes n requests, or many more in a large case.
 func (w *world) repeat(n int, request func()) {
-	if len(w.requests) <= w.size.requests+3*w.size.turns {
-		n = w.c.Scale(n, w.size.requests+w.size.turns)
+	if most := w.size.requests + w.size.turns; most > 0 && !w.c.OneIn(4) {
+		if len(w.requests) > most { // the longest bursts end, so that the case stays fast
+			most = min(w.size.requests, 70) + min(w.size.turns, 20)
+		}
+		n += most
 	}
 	w.summarize(n, func(int) {
 		if request(); w.size.turns > 0 {
@@ -80,14 +101,15 @@ func (w *world) summarize(n int, step func(i int)) {
 // the two together in so few cases.
 func backlog(w *world) {
 	heal(w)
+	w.focus()
 	leader := w.asked(w.region)
-	switch w.c.IntN(4) {
+	switch w.c.IntN(5) {
 	case 0:
 		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})
 	case 1:
 		Slow(w)
-	case 2:
-		kind := explain.Pick(w.c, raft.MsgAppResp, raft.MsgHeartbeatResp)
+	case 2, 3:
+		kind := explain.Pick(w.c, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
 		w.cut(link{store: leader.ID, kind: kind, delivery: storetest.Hold})
 	default:
 		w.cut(link{store: leader.ID, delivery: storetest.Drop})
@@ -97,17 +119,26 @@ func backlog(w *world) {
 		explain.Pick(w.c, Read, Read, ReplicaRead)(w)
 	}
 	w.run(untilIdle)
+	for range w.c.IntN(3) { // the stage's own events meet the backlog
+		w.focus()
+		explain.Pick(w.c, w.script.Events...)(w)
+		w.run(untilIdle)
+	}
 	if w.c.OneIn(3) {
 		w.sayf("all requests without an answer are cancelled")
 		for _, r := range w.pending() {
 			r.cancel()
 		}
 	}
-	if ticks := explain.Pick(w.c, 0, 3*electionTicks); ticks > 0 {
-		w.sayf("%d ticks", ticks)
-		w.tick(ticks)
-		Write(w)
-		w.run(untilIdle)
+	if !w.c.OneIn(3) { // another leader takes over
+		w.cut(link{store: leader.ID, delivery: storetest.Drop})
+		w.add("; " + count(3*electionTicks, "tick"))
+		w.tick(3 * electionTicks)
+		if w.c.OneIn(3) {
+			w.focus()
+			Write(w)
+			w.tick(2)
+		}
 	}
 	heal(w)
 	w.add("; 1 tick")

@@ -54,8 +54,11 @@ func (s Script) Run(t *testing.T) {
 			}
 		}()
 		w := newWorld(c, s, !shrinking)
-		events := slices.Concat(events, w.largeEvents(len(events)))
-		for range c.Steps(cmp.Or(w.size.steps, 20)) {
+		events, steps := events, 20
+		if c.Large() {
+			events, steps = w.withLargeEvents(events), cmp.Or(w.size.steps, largeSteps)
+		}
+		for range c.Steps(steps) {
 			w.ForgetSteps(0)
 			turns := explain.Pick(c, untilIdle, untilIdle, untilIdle, untilIdle, untilIdle, 0, 0, 1, 2, 3)
 			w.focus()
@@ -157,6 +160,9 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w.victim, w.region = w.nodes[stores-1], w.regions[1]
 	w.sayf("ticks until all regions have leaders")
 	w.tickUntil("2ba.11 2bc.10", "", w.lacksLeader)
+	if w.size.keys > 0 {
+		w.fill()
+	}
 	return w
 }
 
