@@ -15,7 +15,7 @@ import (
 )
 
 func TestGeneratedRequests(t *testing.T) {
-	explain.Generate(t, "1b", 20, func(c *explain.Case) {
+	explain.Generate(t, "1b", 40, func(c *explain.Case) {
 		g := &generator{harness: newHarness(c, roundTrip), c: c, model: map[string]map[string]entry{"": {}, "lock": {}, "write": {}}}
 		for range c.Steps(70) {
 			if c.OneIn(6) {
@@ -102,6 +102,9 @@ func (g *generator) value() string {
 	return explain.Pick(g.c, "1", "", "12", "\x00", "\x00\x00\x00\x00\x00\x00\x00\x01\x01")
 }
 
+// anyValue is like value, but may be long in a large case.
+func (g *generator) anyValue() string { return strings.Repeat("v", g.c.Scale(0, 70_000)) + g.value() }
+
 func (g *generator) timeToLive() uint64 {
 	if g.c.OneIn(40) {
 		g.invalid = true
@@ -152,7 +155,7 @@ func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 }
 
 func (g *generator) put() {
-	key, value, ttl := g.key(), strings.Repeat("v", g.c.Scale(0, 70_000))+g.value(), g.timeToLive()
+	key, value, ttl := g.key(), g.anyValue(), g.timeToLive()
 	g.step("RawPut(%s%s, %s, ttl %d)", inCF(g.cf), q(key), q(value), ttl)
 	r, err := g.kv.RawPut(g.ctx(), &kvrpcpb.RawPutRequest{Cf: g.cf, Key: []byte(key), Value: []byte(value), Ttl: ttl})
 	if g.succeeded(failureOf(r, err), roundTrip) {
@@ -274,7 +277,7 @@ func (g *generator) scan() {
 }
 
 func (g *generator) swap() {
-	s := swap{key: g.key(), value: g.value(), ttl: g.timeToLive(), absent: g.c.OneIn(3)}
+	s := swap{key: g.key(), value: g.anyValue(), ttl: g.timeToLive(), absent: g.c.OneIn(3)}
 	g.cf = ""
 	e, has := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())

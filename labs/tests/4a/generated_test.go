@@ -112,7 +112,7 @@ func TestGeneratedHistories(t *testing.T) {
 		}
 		first := explain.Pick[uint64](c, 10, 1, 250, 1<<32-9, 1<<63-9)
 		model := map[string][]record{} // the newest first
-		for range c.Steps(c.IntN(12)) {
+		for range c.Steps(c.IntN(12) + explain.Grows(c, 6)) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
 			model[key] = h.addRecords(c, key, model[key], first)
 		}
@@ -145,8 +145,8 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 	gap, age, hint := explain.Pick[uint64](c, 1, 1, 2, 5), explain.Pick[uint64](c, 1, 2, 4, 9), c.IntN(8)
 	size, overlapped, damaged := explain.Pick(c, 1, 0, 300), c.OneIn(5), c.OneIn(40)
 	count, steps := 1+c.IntN(8)/7*14, h.Steps()
-	if len(records) < 100 {
-		count = c.Scale(count, explain.Grows(c, 270, 270, 1100))
+	if len(records) > 0 && len(records) < 70 { // a long run hides the records below it
+		count += explain.Grows(c, 270, 70, 270, 1100)
 	}
 	for i := range count {
 		r := record{Version: mvcc.Version{CommitTS: first + gap, Write: mvcc.Write{Kind: kind}}, damaged: damaged}

@@ -82,7 +82,7 @@ func (w *world) restartLeader(leader, old *member) {
 func lag(w *world) {
 	m := w.anyNode()
 	w.isolated, w.muted = 0, 0
-	switch w.IntN(5) {
+	switch w.IntN(6) {
 	case 0:
 		w.isolated = setOf(m.id)
 		w.sayf("only node %d is isolated", m.id)
@@ -90,7 +90,7 @@ func lag(w *world) {
 		m.slowDisk = true
 		w.sayf("all links work, and the writes of node %d wait", m.id)
 	default:
-		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
+		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgHeartbeatResp)
 		w.sayf("the network loses each %v, and nothing else", w.muted)
 	}
 	w.lagging = m
@@ -99,7 +99,7 @@ func lag(w *world) {
 		w.run(untilIdle)
 	}
 	if ownEvent(); w.muted == raft.MsgHeartbeatResp {
-		Read(w)
+		w.mostlyLeader().readMany(1)
 	} else {
 		w.mostlyLeader().proposeMany(1, 1)
 	}

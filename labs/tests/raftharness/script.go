@@ -447,7 +447,11 @@ func Reconfigure(w *world) {
 // Read requests read indexes.
 func Read(w *world) {
 	m, n := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader()), explain.Pick(w.Case, 1, 1, 2)
-	w.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, w.serial+1), n, m.read)
+	m.readMany(n)
+}
+
+func (m *member) readMany(n int) {
+	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
 }
 
 // run lets each node handle a Ready and delivers the messages, for some rounds or until nothing happens.

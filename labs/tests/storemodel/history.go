@@ -163,12 +163,12 @@ func (n *node) applyWrite(s *state, c *command.Write) bool {
 			end = append(slices.Clone(op.Key), 0)
 		}
 		touched := region.Range{Start: op.Key, End: end}
-		n.check(s.Range.Intersect(touched).Equal(touched), "2bb.3", "no entry with keys outside the region: %s", storetest.FormatEntry(&s.entry))
-		for k, key := range s.keys {
-			if touched.Contains([]byte(key)) {
-				s.versions[k]++
-				s.data[k][slices.Index(families[:], op.CF)] = map[bool]string{true: "=" + string(op.Value)}[op.Kind == engine.OpPut]
-			}
+		if !s.Range.Intersect(touched).Equal(touched) {
+			n.check(false, "2bb.3", "no entry with keys outside the region: %s", storetest.FormatEntry(&s.entry))
+		}
+		for k, _ := slices.BinarySearch(s.keys, string(op.Key)); k < len(s.keys) && touched.Contains([]byte(s.keys[k])); k++ {
+			s.versions[k]++
+			s.data[k][slices.Index(families[:], op.CF)] = map[bool]string{true: "=" + string(op.Value)}[op.Kind == engine.OpPut]
 		}
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}

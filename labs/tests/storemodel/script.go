@@ -501,7 +501,7 @@ func (w *world) silence() {
 	}
 	const ticks = 3 * electionTicks
 	heard, lost := 0, "all messages"
-	if w.c.OneIn(2) {
+	if w.c.OneIn(2) && !w.c.Large() {
 		heard, lost = ticks, "all messages but the heartbeats of stores"
 	}
 	var followers []*follower
