@@ -279,19 +279,26 @@ func (g *generator) scan() {
 func (g *generator) swap() {
 	s := swap{key: g.key(), value: g.anyValue(), ttl: g.timeToLive(), absent: g.c.OneIn(3)}
 	g.cf = ""
-	e, has := g.live(s.key)
+	e, _ := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())
-	if len(e.value) > 100 && g.c.OneIn(2) { // it differs only at the end
-		s.previous = e.value[:len(e.value)-1] + "?"
+	g.checkSwap(s)
+	if e, _ := g.live(s.key); len(e.value) > 100 { // the expected value differs only at its end
+		g.store.heal()
+		g.invalid = false
+		g.checkSwap(swap{key: s.key, previous: e.value[:len(e.value)-1] + "?"})
 	}
+}
+
+func (g *generator) checkSwap(s swap) {
+	e, has := g.live(s.key)
 	holds := s.absent != has && (s.absent || e.value == s.previous)
-	const text = "succeed %v, previous_not_exist %v, previous_value %q"
+	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
 	if !g.succeeded(f, atomicSwap) {
 		return
 	}
-	want, got := fmt.Sprintf(text, holds, !has, e.value), fmt.Sprintf(text, r.GetSucceed(), r.GetPreviousNotExist(), r.GetPreviousValue())
-	if got != want {
+	want, got := fmt.Sprintf(text, holds, !has, q(e.value)), fmt.Sprintf(text, r.GetSucceed(), r.GetPreviousNotExist(), q(string(r.GetPreviousValue())))
+	if got != want || string(r.GetPreviousValue()) != e.value {
 		g.fail(want, got)
 	}
 	if holds {

@@ -22,13 +22,13 @@ type size struct {
 }
 
 // largeSteps is the length of a large script, whose steps do much more than those of a small one.
-const largeSteps = 10
+const largeSteps = 14
 
 // sizes take turns. The expensive ones are rare.
 var sizes = []size{
-	{requests: 270}, {regions: 20}, {turns: 20}, {keys: 270}, {requests: 1100}, {regions: 70, steps: 4},
+	{requests: 270}, {regions: 20, steps: 10}, {turns: 20}, {keys: 270, steps: 6}, {requests: 1100}, {regions: 70, steps: 4},
 	{turns: 70}, {requests: 270}, {regions: 10}, {requests: 130}, {keys: 1100, steps: 1}, {requests: 270},
-	{regions: 20}, {requests: 70},
+	{regions: 20, steps: 10}, {requests: 70},
 }
 
 // allKeys returns the keys of a case with these regions. Each region has at least one.
@@ -103,7 +103,7 @@ func backlog(w *world) {
 	heal(w)
 	w.focus()
 	leader := w.asked(w.region)
-	switch w.c.IntN(5) {
+	switch w.c.IntN(6) {
 	case 0:
 		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})
 	case 1:
@@ -114,7 +114,8 @@ func backlog(w *world) {
 	default:
 		w.cut(link{store: leader.ID, delivery: storetest.Drop})
 	}
-	Write(w)
+	h := w.region
+	w.repeat(1, func() { leader.write(h, leader.context(h), 0, w.batchFor(h.last())) })
 	if w.has("2bc.3") || w.has("5c.1") {
 		explain.Pick(w.c, Read, Read, ReplicaRead)(w)
 	}
