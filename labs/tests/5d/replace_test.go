@@ -5,6 +5,7 @@ package stage5d_test
 import (
 	"testing"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
@@ -47,6 +48,20 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	commit(s, 1, put("a", "later"))
 	finishJobs(s)
 	mustHold(s, "a=later b=snapshot")
+
+	// Any number of snapshots must wait. The one that meets the job comes last.
+	const regions = 70
+	c, s = newFollower(t, exclusive, regions)
+	commit(s, 1, put("a", "running"))
+	for id := uint64(2); id <= regions; id++ {
+		other := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
+		other.RegionID, other.Region, other.From, other.To = id, c.Region(id), storetest.Peer(id, 1), storetest.Peer(id, s.ID)
+		other.ConfState.Voters = []uint64{storetest.Peer(id, 1).ID, storetest.Peer(id, 2).ID, storetest.Peer(id, 3).ID}
+		s.ReceiveSnapshot(other, new(engine.Batch))
+	}
+	receiveSnapshot(s, 20, "snapshot")
+	finishJobs(s)
+	mustHold(s, "a=snapshot")
 }
 
 func TestSnapshotReplacesEntriesOfWaitingPeer(t *testing.T) {

@@ -121,6 +121,12 @@ func lag(w *world) {
 // reconnect repairs the network, and lets the waiting writes of a node end in portions.
 func (w *world) reconnect(m *member) {
 	portion := explain.Pick(w.Case, 1, 1, 20, 1000)
+	if w.OneIn(2) {
+		w.sayf("the last lost messages arrive")
+		w.queue, w.lost = append(w.queue, w.lost[max(0, len(w.lost)-600):]...), nil
+		w.isolated, w.muted = 0, 0
+		w.run(untilIdle)
+	}
 	w.sayf("all links work; 1 tick; the writes of node %d end, %d at a time", m.id, portion)
 	w.isolated, w.muted = 0, 0
 	w.tickAll()

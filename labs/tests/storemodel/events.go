@@ -642,7 +642,7 @@ func (w *world) newestLeader(h *history) (leader region.Peer, term uint64, ok bo
 // Snapshot gives a store a snapshot that it hasn't asked for: of the region's newest state, or of an earlier one.
 func Snapshot(w *world) {
 	h := explain.Pick(w.c, w.region, w.regions[explain.Pick(w.c, w.ids...)])
-	w.summarize(w.c.Scale(1, min(20, w.size.requests)), func(int) {
+	w.summarize(1+min(20, w.size.requests), func(int) {
 		w.snapshot(h, explain.Pick(w.c, h.last(), explain.Pick(w.c, h.states...)))
 	})
 }

@@ -103,12 +103,15 @@ func backlog(w *world) {
 	heal(w)
 	w.focus()
 	leader := w.asked(w.region)
-	switch w.c.IntN(6) {
-	case 0:
+	switch fault := w.c.IntN(6); {
+	case w.cfg.AsyncApply && w.c.OneIn(2):
+		w.sayf("each Apply of store %d waits", w.victim.ID)
+		w.victim.slow = []string{"Apply"}
+	case fault == 0:
 		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})
-	case 1:
+	case fault == 1:
 		Slow(w)
-	case 2, 3:
+	case fault < 4:
 		kind := explain.Pick(w.c, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
 		w.cut(link{store: leader.ID, kind: kind, delivery: storetest.Hold})
 	default:
@@ -120,7 +123,7 @@ func backlog(w *world) {
 		explain.Pick(w.c, Read, Read, ReplicaRead)(w)
 	}
 	w.run(untilIdle)
-	for range w.c.IntN(3) { // the stage's own events meet the backlog
+	for range w.c.IntN(4) { // the stage's own events meet the backlog
 		w.focus()
 		explain.Pick(w.c, w.script.Events...)(w)
 		w.run(untilIdle)
