@@ -22,7 +22,7 @@ func (r *raft) maybeSendProposal() {
 // You may assume that this node is not the leader.
 //
 // Consecutive proposals share one message. If the last message in outbox.immediate is a MsgProp to
-// r.lead, the proposal becomes the last entry of that message.
+// r.lead, append the proposal to the entries of that message, and add no new message.
 //
 // If the node knows no leader, or if Config.DisableForwarding is set, nothing is sent and the error
 // wraps ErrProposalDropped.
@@ -42,13 +42,13 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 }
 
 // ackAppend answers the append m with a MsgAppResp that has Index = index and Context = m.Context.
-// The response acknowledges all entries up to index, so the response waits for the disk in
-// outbox.deferred.
+// The response acknowledges all entries up to index, so the response goes to outbox.deferred, and
+// leaves only after the write to disk.
 //
 // Consecutive acknowledgements share one message. If the last message in outbox.deferred is an
-// acknowledgement to m.From in r.term, no message is added. That message gets the higher of the two
-// values of Index, and the higher of the two values of Context. Rejections and other messages never
-// change.
+// acknowledgement to m.From in r.term, no message is added. Instead, the Index of that message
+// becomes max(its Index, index), and its Context becomes max(its Context, m.Context). Rejections
+// and other messages never change.
 //
 // Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
 func (r *raft) ackAppend(m *Message, index uint64) {
@@ -63,16 +63,16 @@ func (r *raft) ackAppend(m *Message, index uint64) {
 	r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})
 }
 
-// maybeBroadcastCommit decides whether the followers must learn the commit index at once. before is
-// the commit index before the leader tried to raise it.
+// maybeBroadcastCommit decides whether the followers must learn the commit index at once. The
+// argument before is the old commit index. The leader has just tried to raise the commit index.
 //
 // You may assume that this node is the leader.
 //
 // If r.log.committed > before, the leader broadcasts the commit index (broadcastCommit) in each of
 // these cases:
 //   - Config.EagerCommit is set.
-//   - The pending configuration change has just been committed: before < r.leader.pendingConfIndex
-//     <= r.log.committed.
+//   - The pending configuration change has just been committed: r.leader.pendingConfIndex is above
+//     the old commit index, and at most r.log.committed.
 //
 // Otherwise nothing happens. The next append or heartbeat carries the commit index.
 func (r *raft) maybeBroadcastCommit(before uint64) {

@@ -4,20 +4,20 @@ import "fmt"
 
 // The commit rule (§5.3, §5.4.2).
 
-// maybeCommit raises the leader's commit index as far as is safe.
+// maybeCommit raises the leader's commit index to the highest index that is safe.
 //
 // You may assume that this node is the leader. The leader has a progress for itself too.
 //
-// Let n be the highest index that a quorum has on disk: the quorumValue of the members' match. If n
-// >= r.leader.termStart, entry n is of the leader's own term, and all entries up to n are
-// committed. Otherwise nothing changes, because a later leader may still replace an entry of an
+// Let n be the highest index that a quorum has on disk: the quorumValue of the members' match. If
+// n >= r.leader.termStart, entry n is of the leader's own term, and all entries up to n are
+// committed. Otherwise nothing changes, because a later leader can still replace an entry of an
 // earlier term (§5.4.2, figure 8). The commit index never falls.
 //
 // If the commit index rises, pass the old commit index to maybeBroadcastCommit, which decides when
-// the followers learn the new one.
+// the followers learn the new commit index.
 //
 // Example: three voters have match 9, 7 and 4, so n is 7. With termStart 6 the commit index becomes
-// 7. With termStart 8 the commit index stays.
+// 7. With termStart 8 the commit index doesn't change.
 func (r *raft) maybeCommit() {
 	list := r.leader.progress
 	index := r.members.quorumValue(func(id uint64) uint64 { return findProgress(list, id).match })

@@ -24,8 +24,8 @@ type candidate struct {
 //
 //	cfg.ElectionTicks <= r.electionTimeout < 2*cfg.ElectionTicks
 //
-// Each call draws a new number from r.cfg.Rand. So nodes that have split one vote are unlikely to
-// split the next vote too (§5.2).
+// Each call draws a new number from r.cfg.Rand. So if several nodes have campaigned at the same
+// time and none has won, the next election will probably have a winner (§5.2).
 func (r *raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
@@ -50,20 +50,21 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 //
 // You may assume that this node is allowed to campaign.
 //
-// If force or Config.DisablePreVote is true, the node becomes a candidate. A candidate enters the
-// next term (enterTerm), votes for itself, and sends MsgVote with Force = force.
+// If the argument force or Config.DisablePreVote is true, the node becomes a candidate. A candidate
+// enters the next term (enterTerm), votes for itself, and sends MsgVote with Force = force.
 //
 // Otherwise the node becomes a pre-candidate, because a node that can't win should not raise the
-// terms of other nodes. A pre-candidate keeps r.term and r.vote, and sends MsgPreVote with Term =
-// r.term+1.
+// terms of other nodes. A pre-candidate keeps r.term and r.vote, and sends MsgPreVote with
+// Term = r.term+1.
 //
 // In both roles:
 //   - The node knows no leader, and has a new r.candidate and a new election timeout.
 //   - Every other voter gets a request (members, isVoter). Index and LogTerm of the request are the
 //     index and the term of this node's last entry.
-//   - The requests wait for the disk (sendDeferred), because a crash must not undo the candidate's
-//     own vote.
-//   - The node's own vote counts. So the only voter of a cluster becomes the leader at once.
+//   - The requests must leave only after the write to disk (sendDeferred), because a crash must not
+//     undo the candidate's own vote.
+//   - The node's own vote counts. So if this node is the only voter, the node becomes the leader at
+//     once.
 func (r *raft) campaign(force bool) {
 	if force || r.cfg.DisablePreVote {
 		r.becomeCandidate()
@@ -114,28 +115,30 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
 // handleVote answers a MsgVote with a MsgVoteResp, and a MsgPreVote with a MsgPreVoteResp. The
-// response waits for the disk (sendDeferred), because a crash must not undo a vote.
+// response must leave only after the write to disk (sendDeferred), because a crash must not undo a
+// vote.
 //
 // You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
 //
-// The node grants a request only if the candidate's log is up to date. Any other log may lack
+// The node grants a request only if the candidate's log is up to date. Any other log could lack
 // committed entries (§5.4.1). Up to date means:
 //
 //	m.LogTerm > r.log.lastTerm || m.LogTerm == r.log.lastTerm && m.Index >= r.log.last()
 //
 // A node has one vote per term, so that a term has at most one leader (§5.2). The node grants a
 // MsgVote if the log is up to date and one of these conditions holds:
-//   - The node has already voted for m.From. Responses get lost, so a candidate may ask again.
-//   - The node has not voted in this term, and knows no leader of this term. If the node knows a
-//     leader, the candidate can't win, and the node may grant or reject the request.
+//   - The node has already voted for m.From. A candidate can ask twice, because the first response
+//     can get lost.
+//   - The node has not voted in this term, and knows no leader of this term. If the node has not
+//     voted but knows a leader, the candidate can't win. Then both a grant and a rejection are
+//     correct.
 //
-// A granted MsgVote sets r.vote and restarts the wait for a leader. A rejected MsgVote does
-// neither.
+// A granted MsgVote sets r.vote and restarts the election timer. A rejected MsgVote does neither.
 //
-// A MsgPreVote changes no state. The node grants a MsgPreVote if the log is up to date, m.Term >
-// r.term, and no leader is alive (heardFromLeader). A grant has the term m.Term. A rejection has
-// the term max(r.term, m.Term-1). An outdated candidate learns the newer term from the rejection.
-// The candidate would ignore a term below its own.
+// A MsgPreVote changes no state. The node grants a MsgPreVote if the log is up to date,
+// m.Term > r.term, and no leader is alive (heardFromLeader). A grant has the term m.Term. A
+// rejection has the term max(r.term, m.Term-1). An outdated candidate learns the newer term from
+// the rejection. The candidate would ignore a term below its own.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -172,14 +175,14 @@ func (r *raft) hasPriority(m *Message) bool {
 		r.id > m.From && m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
 }
 
-// handleVoteResp records the response m in r.candidate. The response may decide the election
-// (countVotes).
+// handleVoteResp records the response m in r.candidate. Then it checks whether the election is
+// decided (countVotes).
 //
-// Responses may arrive late or twice. Only the first response of each voter counts, and only if the
+// Responses can arrive late or twice. Only the first response of each voter counts, and only if the
 // response belongs to the present campaign:
 //   - A candidate counts a MsgVoteResp with m.Term == r.term.
-//   - A pre-candidate counts a MsgPreVoteResp that is a rejection, or a grant with m.Term ==
-//     r.term+1.
+//   - A pre-candidate counts a MsgPreVoteResp that is a rejection, or a grant with
+//     m.Term == r.term+1.
 //
 // Any other response changes nothing. Followers and leaders ignore all responses.
 func (r *raft) handleVoteResp(m *Message) {
@@ -199,7 +202,8 @@ func (r *raft) recordVote(id uint64, granted bool) {
 }
 
 // countVotes ends the campaign if the responses in r.candidate decide the election. countVotes also
-// runs when the set of voters has changed. hasQuorum knows which nodes count.
+// runs when the set of voters has changed. Use hasQuorum to test whether a set of nodes is a
+// quorum.
 //
 // You may assume that this node is a candidate or a pre-candidate.
 //
@@ -210,7 +214,8 @@ func (r *raft) recordVote(id uint64, granted bool) {
 //     of a leader (initLeader), no r.candidate, and new timers (enterTerm). The log ends with a
 //     new, empty entry (appendEntry). Entries of earlier terms will be committed together with the
 //     new entry (§5.4.2, §8).
-//   - The voters that have not rejected are no quorum. The node gives up (loseElection).
+//   - So many voters have rejected that the other voters are not a quorum. The node has lost
+//     (loseElection).
 //   - Otherwise nothing changes.
 //
 // Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
@@ -240,14 +245,14 @@ func (r *raft) loseElection() {
 // You may assume that m.Term > r.term.
 //
 // Usually the later term shows that this node is out of date. The node becomes a follower in m.Term
-// (becomeFollower; §5.1), and the result is true. The node's leader is m.From if only leaders send
-// messages of m.Type (fromLeader). Otherwise the node knows no leader.
+// (becomeFollower; §5.1), and the result is true. If m.Type is a type that only leaders send
+// (fromLeader), the node's leader is m.From. Otherwise the node knows no leader.
 //
-// There are two exceptions, and both change no state:
+// There are two exceptions, in which no state changes:
 //   - m is a MsgPreVote, or a MsgPreVoteResp without Reject. The term of such a message has not
 //     begun yet (dissertation §9.6). The result is true.
-//   - m is a MsgVote without Force, and this node sticks to its leader (sticksToLeader; §6). The
-//     result is false.
+//   - m is a MsgVote without Force, and this node still trusts its present leader (sticksToLeader;
+//     §6). The result is false.
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

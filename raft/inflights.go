@@ -21,21 +21,21 @@ type inflight struct {
 
 func (w *inflights) reset() { w.start, w.count, w.bytes = 0, 0, 0 }
 
-// full reports whether the next append must wait. The window is full if count >= maxCount, or if
-// bytes >= maxBytes. An empty window is never full, so an entry that is larger than maxBytes can be
-// sent too.
+// full reports whether the next append must wait. The window is full if w.count is at least
+// w.maxCount, or if w.bytes is at least w.maxBytes. An empty window is never full, so an entry that
+// is larger than maxBytes can be sent too.
 func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }
 
-// add records one more append in flight. last is the index of the append's last entry, and bytes is
-// the size of the append. w.count and w.bytes include the append afterwards.
+// add records one more append in flight. The argument last is the index of the append's last entry,
+// and the argument bytes is the size of the append. w.count and w.bytes include the append
+// afterwards.
 //
-// You may assume that the window is not full, and that last is higher than the last index of every
-// append in flight.
+// You may assume that the window is not full, and that the new append ends at a higher index than
+// every append in flight.
 //
-// The memory of the window grows with w.count and not with w.maxCount, because most groups are
-// idle.
+// Allocate memory in proportion to w.count, not to w.maxCount, because most Raft groups are idle.
 func (w *inflights) add(last, bytes uint64) {
 	if w.count == len(w.ring) {
 		w.grow()
@@ -53,8 +53,8 @@ func (w *inflights) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// freeTo removes from the window every append with last <= index: the follower has acknowledged
-// these appends. A stale acknowledgement removes no append.
+// freeTo removes from the window every append whose last entry has an index <= the argument index:
+// the follower has acknowledged these appends. A stale acknowledgement removes no append.
 //
 // Example: the appends end at 3, 6 and 9. freeTo(7) leaves only the append that ends at 9.
 func (w *inflights) freeTo(index uint64) {
@@ -64,8 +64,8 @@ func (w *inflights) freeTo(index uint64) {
 }
 
 // freeFirst removes the oldest append from the window. If the window is empty, nothing changes. The
-// leader calls freeFirst to make room in a full window, because all appends in the window may be
-// lost.
+// leader calls freeFirst to make room in a full window, because it is possible that all appends in
+// the window were lost.
 func (w *inflights) freeFirst() {
 	if w.count == 0 {
 		return

@@ -2,7 +2,7 @@ package raft
 
 // Lease reads (dissertation §6.4.1): while a leader holds a lease, it serves reads without a round of heartbeats.
 
-// inLease reports whether the leader may serve reads now without a round of heartbeats.
+// inLease reports whether the leader is allowed to serve reads now without a round of heartbeats.
 //
 // You may assume that this node is the leader.
 //
@@ -11,7 +11,7 @@ package raft
 //   - r.now - leaseFrom < Config.LeaseTicks. leaseFrom is the tick at which that round began.
 //   - No leadership transfer is in progress.
 //   - leaseRevoked is not set. A leader that has told a node to campaign has no lease for the rest
-//     of its term, because that node may win before the lease ends.
+//     of its term, because that node can win before the lease ends.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
 	return q.hasLease && !q.leaseRevoked &&

@@ -101,15 +101,17 @@ func (c *membership) members() []uint64 {
 // apply returns the configuration that follows c after the change cc. c and its lists don't change
 // (M4). insertSorted and [remove] return new lists.
 //
-// If cc has no Changes, cc ends a joint configuration. The result has c.voters as voters, and
-// c.learners and c.learnersNext as learners.
+// If cc has no Changes, cc is the request to leave a joint configuration. The result has c.voters
+// as voters, and c.learners and c.learnersNext as learners.
 //
-// Otherwise the Changes take effect in their order. Each one makes its node a voter, a learner, or
-// no member. Old and new majorities must overlap, so the result is joint in each of these cases:
-//   - More than one node is in only one of the two lists, the old voters and the new voters.
+// Otherwise the Changes take effect in their order. Each change makes its node a voter, makes its
+// node a learner, or removes its node. Old and new majorities must overlap, so the result is joint
+// in each of these cases:
+//   - The old and the new voters differ in two or more nodes. Each added voter and each removed
+//     voter counts as one.
 //   - cc.Transition is not ConfChangeAuto.
 //
-// In a joint result, outgoing is c.voters, and autoLeave is true unless cc.Transition is
+// In a joint result, the field outgoing is c.voters, and autoLeave is true unless cc.Transition is
 // ConfChangeJointExplicit. An outgoing voter that becomes a learner still votes, so that node is in
 // learnersNext and not in learners.
 //
@@ -206,17 +208,18 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the first value of pendingConfIndex for a new leader.
+// assumedConfIndex returns the initial value of pendingConfIndex for a new leader.
 //
-// You may assume that the leader has not yet appended the entry that opens its term.
+// You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
-// An earlier leader may have left a configuration change at any index of the log, even an
-// uncommitted change. Two changes in progress would allow two leaders. assumedConfIndex doesn't
-// search the log, so the result is the highest index at which such a change can be.
+// It is possible that the log has a configuration change from an earlier leader, at any index,
+// committed or not. Two changes in progress would allow two leaders. assumedConfIndex doesn't
+// search the log for such a change. It returns the highest index at which the log could have one.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
-// checkProposedConf returns nil if the leader may append the configuration change that data encodes
-// (DecodeConfChange). It changes no state.
+// checkProposedConf checks a proposed configuration change. The argument data is the encoded change
+// (DecodeConfChange). The result is nil if the leader is allowed to append the change. The check
+// changes no state.
 //
 // You may assume that this node is the leader.
 //
@@ -248,18 +251,21 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig makes next the configuration of this node (r.members). noteRemoval must see next
-// while r.members is still the old configuration.
+// switchToConfig changes the configuration of this node: r.members = next. Call noteRemoval with
+// the new configuration first, while r.members is still the old configuration.
 //
-// Perhaps no further message will arrive. So all that the new quorum can decide is decided now.
+// The new configuration has other quorums, and it is possible that no further message arrives. So
+// switchToConfig must check at once what the earlier responses decide now.
 //
 // On a leader, afterwards:
-//   - Exactly the members of next have a progress (progressOf).
-//   - A transfer to a node that is no voter has ended (abortTransfer).
+//   - Each member of the new configuration has a progress, and no other node has one (progressOf).
+//   - If the target of a leadership transfer is not a voter, the transfer is aborted
+//     (abortTransfer).
 //   - The lease is gone, because a quorum of the old configuration granted the lease (dropLease).
-//   - Entries and reads that have a quorum of next are committed and confirmed (maybeCommit,
-//     confirmReads).
-//   - A leader that is no longer a voter has looked for a successor (maybeTransferAfterRemoval).
+//   - Entries that a quorum of the new configuration has stored are committed. Reads that such a
+//     quorum has acknowledged are confirmed (maybeCommit, confirmReads).
+//   - If the leader is no longer a voter, it has tried to transfer its leadership
+//     (maybeTransferAfterRemoval).
 //
 // A candidate or pre-candidate that is no longer [raft.promotable] becomes a follower without a
 // leader, in the same term. Any other candidate or pre-candidate counts its votes again
@@ -287,7 +293,7 @@ func (r *raft) noteRemoval(next *membership) {
 
 // progressOf returns a list with one progress for each id in members, in the order of members. A
 // member that has a progress in r.leader.progress keeps that progress unchanged. Any other member
-// gets a new progress (newProgress), which counts as active until the next quorum check.
+// gets a new progress (newProgress), in which the field active is true.
 //
 // You may assume that r.leader is not nil.
 func (r *raft) progressOf(members []uint64) []progress {
@@ -316,8 +322,8 @@ func (r *raft) leaderAfterSwitch() {
 // maybeLeaveJoint ends a joint configuration that is meant to end automatically. It runs on every
 // node whenever entries have been applied.
 //
-// The node appends an EntryConfChange with the encoded empty ConfChange (appendEntry) if all these
-// conditions hold:
+// The node appends an EntryConfChange (appendEntry), whose data is the encoding of an empty
+// ConfChange, if all these conditions hold:
 //   - The node is the leader.
 //   - r.members.autoLeave is set.
 //   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. So the leader

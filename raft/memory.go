@@ -101,8 +101,8 @@ func (s *MemoryStorage) Append(entries []Entry) error {
 }
 
 // ApplySnapshot replaces the log and the current snapshot by snap, which this node has received.
-// Afterwards the log has no entries, and Term(snap.Metadata.Index) returns snap.Metadata.Term. The
-// hard state stays: the caller sets the hard state.
+// Afterwards the log has no entries, and Term(snap.Metadata.Index) returns snap.Metadata.Term.
+// ApplySnapshot doesn't change the hard state: the caller does that.
 //
 // You may assume that snap never changes, so snap needs no copy.
 //
@@ -117,9 +117,10 @@ func (s *MemoryStorage) ApplySnapshot(snap Snapshot) error {
 	return nil
 }
 
-// CreateSnapshot stores data, the application's state at index, as the current snapshot. Followers
-// that need a snapshot will get this one. The metadata has index, the term of the entry at index,
-// and a copy of conf: the caller may change conf later. The log doesn't change.
+// CreateSnapshot makes a new current snapshot. The argument data is the application's state after
+// the entry at index. Followers that need a snapshot will get this one. The snapshot's metadata has
+// the given index, the term of the entry at that index, and a copy of conf. The copy is necessary
+// because the caller can change conf later. The log doesn't change.
 //
 // You may assume that data never changes. data is not copied.
 //
@@ -142,7 +143,7 @@ func (s *MemoryStorage) CreateSnapshot(index uint64, conf ConfState, data []byte
 // Compact deletes the entries up to and including index. Afterwards FirstIndex is index+1, and
 // Term(index) still returns the term of the last deleted entry.
 //
-// The remaining entries move to a new array. Readers may still hold the old array, so the old array
+// The remaining entries move to a new array. Readers can still hold the old array, so the old array
 // must not change. Its memory is freed when the readers are done.
 //
 // In two cases Compact returns an error and changes nothing:

@@ -3,8 +3,8 @@ package raft
 // Sending in parallel with the write (dissertation §10.2.1). A leader's appends promise nothing about its own disk, so they
 // may leave before its write ends. In return the leader must know exactly which of its entries are durable.
 
-// send adds m to outbox.immediate. Messages in that list may leave before this node's state is
-// durable.
+// send adds m to outbox.immediate. Messages in that list are allowed to leave before this node's
+// state is durable.
 //
 // m.From becomes r.id. m.Term becomes r.term, except if m.Term is already set, or if messages of
 // m.Type have no term (isTermless).
@@ -16,20 +16,20 @@ func (r *raft) send(m Message) {
 	r.outbox.immediate = append(r.outbox.immediate, m)
 }
 
-// Immediate returns the first rd.immediate messages of rd.Messages. The caller may send these
-// messages in parallel with the write (dissertation §10.2.1). They are forwarded requests, and the
-// appends and heartbeats of a leader whose term is durable.
+// Immediate returns the first rd.immediate messages of rd.Messages. The caller is allowed to send
+// these messages in parallel with the write (dissertation §10.2.1). They are forwarded requests,
+// and the appends and heartbeats of a leader whose term is durable.
 //
-// The caller may append to the result. Appending must not change rd.Messages.
+// The caller is allowed to append to the result. Appending must not change rd.Messages.
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }
 
 // Deferred returns the messages of rd.Messages that Immediate doesn't return. The caller sends
-// these messages after the write is durable. They are promises, such as votes and acknowledgements,
-// and a crash must not break a promise.
+// these messages after the write is durable. These messages, such as votes and acknowledgements,
+// report a state that a crash must not undo.
 func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 
-// persisted lets a leader count its own copy of the entries that are durable. It runs on every node
-// after a write has become durable.
+// persisted updates a leader's own progress, so that the leader's durable entries count for the
+// quorum. It runs on every node after a write has become durable.
 //
 // Afterwards the leader's own progress has these values, even while later entries are still being
 // written:
@@ -52,9 +52,12 @@ func (r *raft) persisted() {
 	}
 }
 
-// clipWrites records in u.writes that the entries after the index last were replaced. A pending
-// write holds the old entries and not their replacements. So the end of a pending write must make
-// no entry after last durable. The write still makes its own entries up to last durable.
+// clipWrites updates u.writes, the records of the pending writes, after a truncation of the log.
+// All entries with an index > last were replaced.
+//
+// A pending write contains the old entries, so it must not mark the new entries as durable.
+// Therefore each record that ends at an index > last must now end at the index last. The other
+// records don't change.
 //
 // Example: two pending writes end at the indexes 4 and 9. After clipWrites(6) they end at 4 and 6.
 func (u *unstable) clipWrites(last uint64) {

@@ -22,11 +22,12 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 }
 
 // quorumValue returns the largest v such that value(id) >= v for all nodes of some quorum. For
-// match indexes, v is the index that may be committed. For rounds of heartbeats, v is the newest
+// match indexes, v is the index that a quorum has stored. For rounds of heartbeats, v is the newest
 // confirmed round.
 //
 // A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
-// c.outgoing. A majority of n nodes is n/2+1 nodes. An empty list sets no limit.
+// c.outgoing. A majority of n nodes is n/2+1 nodes. If one of the two lists is empty, only the
+// other list counts.
 //
 // Example: the voters have the values 9, 7 and 4, so the result is 7. If there are also outgoing
 // voters with the values 9, 5 and 2, the result is 5.

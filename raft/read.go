@@ -61,16 +61,17 @@ func (r *raft) readIndex(id uint64) error {
 // committed an entry of its own term; before that it doesn't know which entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles all requests in r.leader.reads.asked, and empties that list. If the requests
-// are not due (readsDue), nothing changes.
+// serveReads handles all requests in r.leader.reads.asked, and empties that list. If readsDue
+// reports false, nothing changes.
 //
 // You may assume that this node is the leader.
 //
 // The read index of each request is the present commit index. There are two cases:
 //   - The leader holds a lease (inLease), or is a quorum by itself (selfIsQuorum). All requests are
 //     answered at once (answerRead).
-//   - Otherwise one new round begins (startRound), and all requests join reads.waiting with that
-//     round. The round costs one heartbeat for each other member (broadcastHeartbeat).
+//   - Otherwise one new round begins (startRound), and all requests are added to reads.waiting with
+//     the number of that round. The leader sends one heartbeat to each other member
+//     (broadcastHeartbeat).
 func (r *raft) serveReads() {
 	if !r.readsDue() {
 		return
@@ -144,13 +145,14 @@ func (r *raft) confirmReads() {
 //
 // You may assume that this node is the leader, and that req is confirmed.
 //
-// If req.from is None, the request is this node's own. The outbox gets a ReadState with RequestID =
-// req.id and Index = req.index.
+// If req.from is None, the request is this node's own. The outbox gets a ReadState with
+// RequestID = req.id and Index = req.index.
 //
 // Otherwise the node req.from gets a MsgReadIndexResp with Context = req.id and Index = req.index.
-// That node needs the commit index to apply the entries, and should not wait for a heartbeat. So an
-// append to req.from becomes due (progress.sendCommit), and to no other node. req.from may have
-// left the configuration since its request, and then has no progress.
+// That node needs the commit index to apply the entries, and should not wait for a heartbeat. So
+// set progress.sendCommit for req.from, and for no other node. The leader will then send an append
+// to that node. It is possible that req.from has left the configuration since its request. Then
+// req.from has no progress, and gets only the response.
 func (r *raft) answerRead(req readRequest) {
 	if req.from == None {
 		r.outbox.readStates = append(r.outbox.readStates, ReadState{RequestID: req.id, Index: req.index})
@@ -179,14 +181,14 @@ func (r *raft) forwardReadsDue() bool {
 }
 
 // forwardReads sends all requests in r.forwarded.collected to the leader as one batch
-// (sendReadBatch). If no batch is due (forwardReadsDue), nothing changes.
+// (sendReadBatch). If forwardReadsDue reports false, nothing changes.
 //
-// Afterwards the requests are in r.forwarded.sent, and collected is empty. r.forwarded.batch is a
-// number that no earlier batch had, not even a batch from before a restart. You may assume that
-// r.forwarded.batch has a random value when the node starts.
+// Afterwards the requests are in r.forwarded.sent, and r.forwarded.collected is empty.
+// r.forwarded.batch is a number that no earlier batch had, not even a batch from before a restart.
+// You may assume that r.forwarded.batch has a random value when the node starts.
 //
-// No request joins a batch that is in flight, because the leader may have chosen the index of that
-// batch before the request arrived.
+// No request joins a batch that is in flight, because the leader has perhaps chosen the index of
+// that batch before the request arrived.
 func (r *raft) forwardReads() {
 	if !r.forwardReadsDue() {
 		return

@@ -50,8 +50,9 @@ type write struct {
 }
 
 // HasReady reports whether Ready would return any work: whether any field of the Ready except
-// Number would be set. Messages that Ready has yet to build count too (outputDue). The answer must
-// be exact. A wrong false stalls the node, and a wrong true makes the caller spin.
+// Number would be set. Messages that don't exist yet, but that Ready would build, count too
+// (outputDue). The answer must be exact. If HasReady wrongly returns false, the node makes no
+// progress. If it wrongly returns true, the caller loops forever.
 //
 // Between Ready and Advance the result is false. HasReady changes no state and doesn't read
 // Storage.
@@ -82,28 +83,31 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work that has come up since the last Ready. Each piece of work is in exactly
-// one Ready:
-//   - HardState and SoftState, each only if it differs from the last one returned (lastHard,
-//     lastSoft).
-//   - The entries and the snapshot in unstable that no earlier Ready has returned.
+// Ready returns the work that is new since the last Ready. Each piece of work is in exactly one
+// Ready:
+//   - HardState and SoftState, each only if it differs from the value that was returned last
+//     (lastHard, lastSoft).
+//   - The entries and the snapshot in the log's unstable part, unless an earlier Ready has returned
+//     them.
 //   - The messages and read states in the outbox, including the messages that buildOutput adds. The
 //     outbox is empty afterwards.
 //   - The committed entries from log.applying+1 up to and including applyLimit, at most
 //     Config.MaxApplyBytes of them in one Ready. log.applying moves to the last returned entry. The
-//     returned entries no longer count against the leader's limit (releaseUncommitted).
+//     returned entries no longer count towards the leader's limit for uncommitted entries
+//     (releaseUncommitted).
 //
-// The caller owns the result, and may append to its slices without changing the node. The entries
-// are shared with the log, not copied (U3).
+// The caller owns the result, and is allowed to append to its slices. Such an append must not
+// change the node. The entries are shared with the log, not copied (U3).
 //
-// Messages begins with the messages of outbox.immediate. Only these messages may leave before the
-// write, and Ready.immediate is their number. Ready.immediate is 0 in two cases:
-//   - The term is not durable yet: durableTerm != term. Otherwise the node could lead the same term
-//     again after a crash.
+// Ready.Messages begins with the messages of outbox.immediate. Only these messages are allowed to
+// leave before the write to disk. Ready.immediate says how many they are. Ready.immediate is 0 in
+// two cases:
+//   - The term is not durable yet: durableTerm != term. If messages left now, the node could become
+//     the leader of the same term a second time after a crash.
 //   - Config.SequentialAppend is set.
 //
-// The node may change before the write of a Ready ends. So each Ready adds a record of its write to
-// log.writes.
+// The node's state can change while the caller writes a Ready to disk. So each Ready adds a record
+// of its write to log.writes.
 //
 // The caller must call Advance before the next Ready. Otherwise Ready panics with ErrReadyTwice. If
 // Storage fails, Ready returns the wrapped error and loses no work: the next call returns all the
@@ -231,16 +235,17 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance reports that the caller is done with the last Ready. The next Ready may follow. If no
-// Ready is outstanding, Advance panics with ErrAdvanceWithoutReady.
+// Advance reports that the caller is done with the last Ready. Afterwards the caller is allowed to
+// call Ready again. If there was no Ready since the last Advance, Advance panics with
+// ErrAdvanceWithoutReady.
 //
 // With AsyncStorage, Advance means nothing more: the caller has only accepted the Ready.
 //
 // Without AsyncStorage, Advance also means:
 //   - The write of the Ready is durable (persistedTo).
-//   - The entries up to log.applying are applied (appliedTo). There is one exception. A snapshot
-//     that has arrived after the Ready is still pending, and log.applying is already the index of
-//     that snapshot. Then the applied index stays.
+//   - The entries up to log.applying are applied (appliedTo). There is one exception. If a snapshot
+//     has arrived after the Ready, that snapshot is still pending, and log.applying is already its
+//     index. Then the applied index must not change.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -277,19 +282,19 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the writes of all Readies up to and including number have ended. The
-// records of these writes leave log.writes. What the records hold is now durable, and nothing that
-// came later is:
+// persistedTo records that the write of every Ready with Number <= number has ended. log.writes has
+// one record for each unfinished write. Remove the records of the ended writes. Mark as durable
+// what these records contain, and nothing newer:
 //   - The term (durableTerm).
 //   - The entries (stableTo).
 //   - The snapshot, if a record has one. That snapshot is no longer pending, and its index counts
 //     as applied (appliedTo).
 //
-// You may assume that the records are up to date: a truncation has shortened them, and a newer
-// snapshot has dropped them.
+// You may assume that the records are up to date: other code shortens them when the log is
+// truncated, and drops them when a newer snapshot arrives.
 //
-// Every call ends with [raft.persisted], because a leader may count its own copy of the entries
-// only now.
+// Every call ends with [raft.persisted], because a leader's own copy of an entry counts for the
+// quorum only when that copy is durable.
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

@@ -64,24 +64,25 @@ func (r *raft) sendAppends() error {
 	return nil
 }
 
-// sendAppend sends one MsgApp to the follower p.id, and records in p what is in flight.
+// sendAppend sends one MsgApp to the follower p.id, and records in p what was sent.
 //
-// You may assume that this node is the leader, and that an append to the follower is due.
+// You may assume that this node is the leader, and that the caller has decided to send an append
+// now.
 //
-// The message need not wait for the leader's disk ([raft.send]). Its fields are:
+// The message can leave before the leader's write to disk ([raft.send]). Its fields are:
 //   - Entries: the entries from p.next up to and including r.log.last(), limited by
 //     Config.MaxMessageBytes (raftLog.slice). There are none if p.next > r.log.last().
-//   - Index and LogTerm: the index and the term of entry p.next-1. With these two the follower
-//     checks that the logs are equal up to there (§5.3).
+//   - Index and LogTerm: the index and the term of entry p.next-1. With these two fields the
+//     follower checks that the logs are equal up to that entry (§5.3).
 //   - Commit: the leader's commit index.
-//   - Context: the round of heartbeats, r.leader.reads.round.
+//   - Context: the number of the present round of heartbeats, r.leader.reads.round.
 //
 // What changes in p depends on p.state:
-//   - ProgressProbe: p.next is a guess, and stays. p.probeSent becomes true, so no other append
-//     follows before a response.
-//   - ProgressReplicate: the leader expects success. p.next moves past the sent entries, and the
-//     append takes room in the window (inflights.add, totalBytes). An append without entries
-//     changes nothing in p.
+//   - ProgressProbe: p.next is a guess, and doesn't change. p.probeSent becomes true, so no other
+//     append follows before a response.
+//   - ProgressReplicate: the leader expects success. p.next becomes the index after the last sent
+//     entry, and the append is added to the window of appends in flight (inflights.add,
+//     totalBytes). An append without entries changes nothing in p.
 //
 // If the log returns ErrCompacted for the term or for the entries, the follower gets a snapshot
 // instead (sendSnapshot). After any other error of Storage, sendAppend sends nothing and returns
@@ -124,21 +125,22 @@ func (p *progress) sent(entries []Entry) {
 // You may assume that m comes from the leader of r.term.
 //
 // If the log has the entry m.Index with the term m.LogTerm ([raftLog.matches]), the two logs are
-// equal up to there, and the follower accepts the append. Let end = m.Index + len(m.Entries).
-//   - Afterwards the log has all of m.Entries ([raftLog.push]). Only a conflict removes entries
-//     ([unstable.truncate]), because m may be an old message. A conflict is an entry with the same
-//     index and another term.
-//   - The commit index rises to min(m.Commit, end) (commitTo), and the follower acknowledges end
-//     (ackAppend). The entries after end may be another leader's.
+// equal up to m.Index, and the follower accepts the append. Let end = m.Index + len(m.Entries).
+//   - Afterwards the log has all of m.Entries ([raftLog.push]). An entry of the log conflicts with
+//     an entry of m if both have the same index but different terms. Remove entries
+//     ([unstable.truncate]) only if there is a conflict, because m can be an old message.
+//   - The commit index rises to min(m.Commit, end) (commitTo), and the follower acknowledges the
+//     index end (ackAppend). The log's entries after that index could be from another leader.
 //
-// One shortcut is allowed, and not required: if m.Index < r.log.committed, the follower may leave
-// its log as it is, and acknowledge r.log.committed. Committed entries are known to be equal.
+// One shortcut is allowed, and not required: if m.Index < r.log.committed, the follower can leave
+// its log unchanged, and acknowledge r.log.committed. Committed entries are known to be equal.
 //
-// If the log lacks the entry m.Index, the follower rejects the append (sendDeferred). The rejection
-// repeats m.Index and m.Context. Its Hint is the highest index k of the log with k <= m.Index and
-// term(k) <= m.LogTerm, and its LogTerm is term(k). The logs can't be equal after k, so the leader
-// needs one round trip for each differing term, not for each entry (end of §5.3). If the search for
-// k reaches an index whose term is compacted, Hint is that index and LogTerm is 0.
+// If the log has no entry m.Index with the term m.LogTerm, the follower rejects the append
+// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. Its Hint is the
+// highest index k of the log with k <= m.Index and term(k) <= m.LogTerm, and its LogTerm is
+// term(k). The logs can't be equal after k, so the leader needs one round trip for each differing
+// term, not for each entry (end of §5.3). If the search for k reaches an index whose term is
+// compacted, Hint is that index and LogTerm is 0.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
@@ -228,14 +230,16 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 }
 
 // handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
-// Responses may arrive late, twice or out of order, so p.match never falls, and p.next > p.match
+// Responses can arrive late, twice or out of order, so p.match never falls, and p.next > p.match
 // always holds (P1). [progress.become] changes p.state.
 //
 // You may assume that this node is the leader of m.Term.
 //
 // An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index:
-//   - p.match becomes max(p.match, m.Index). A higher p.match may commit entries (maybeCommit).
-//   - The appends up to m.Index leave the window (inflights.freeTo).
+//   - p.match becomes max(p.match, m.Index). If p.match has risen, the leader tries to commit more
+//     entries (maybeCommit).
+//   - The appends up to m.Index are removed from the window of appends in flight
+//     (inflights.freeTo).
 //   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.
 //   - In ProgressSnapshot, the state becomes ProgressReplicate if p.match >= p.pendingSnapshot.
 //
@@ -245,7 +249,7 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //   - The state is ProgressProbe, and m.Index != p.next-1.
 //   - The state is ProgressSnapshot.
 //
-// After any other rejection the state is ProgressProbe, and the leader probes further back:
+// After any other rejection the state is ProgressProbe, and the leader tries an earlier index:
 //
 //	p.next = max(p.match+1, min(m.Index, k+1))
 //
@@ -311,9 +315,9 @@ func (p *progress) rejected(prev, hint uint64) {
 //
 // You may assume that this node is the leader.
 //
-// Context is the round of heartbeats, r.leader.reads.round. For a member with the progress p,
-// Commit is min(p.match, r.log.committed). A member does not check its log when a heartbeat
-// arrives, and its entries after p.match may differ from the leader's entries.
+// Context is the number of the present round of heartbeats, r.leader.reads.round. For a member with
+// the progress p, Commit is min(p.match, r.log.committed). A member does not check its log when a
+// heartbeat arrives, and its entries after p.match can differ from the leader's entries.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]
@@ -326,7 +330,8 @@ func (r *raft) broadcastHeartbeat() {
 }
 
 // handleHeartbeat raises the commit index to m.Commit (commitTo), and answers with a
-// MsgHeartbeatResp that has Context = m.Context. The response waits for the disk (sendDeferred).
+// MsgHeartbeatResp that has Context = m.Context. The response must leave only after the write to
+// disk (sendDeferred).
 //
 // You may assume that m comes from the leader of r.term, and that m.Commit <= r.log.last().
 func (r *raft) handleHeartbeat(m *Message) {

@@ -4,17 +4,19 @@ import "fmt"
 
 // Restart: the log state that a node derives from Storage.
 
-// newRaftLog returns the log that storage holds, for a start or a restart. hard is the stored hard
-// state. The application has applied the entries up to applied.
+// newRaftLog returns the log that storage holds, for a start or a restart. The argument hard is the
+// stored hard state. The argument applied is the index of the last entry that the application has
+// applied.
 //
 // In the result, the invariants of raftLog and unstable hold, and:
-//   - All entries are durable, so unstable has none.
-//   - The applied and the applying index are max(applied, FirstIndex-1). The application also has
-//     all that the snapshot covers, and no entry may be applied twice.
-//   - The commit index is the maximum of hard.Commit and the applied index. hard.Commit may be the
-//     lower one, because the caller doesn't always sync a new commit index.
-//   - lastConfIndex is the last index. newRaftLog doesn't search the log, so any entry may be a
-//     configuration change.
+//   - All entries are durable, so the log's unstable part has no entries.
+//   - The fields applied and applying are both max(applied, FirstIndex-1). The entries before
+//     FirstIndex are in the snapshot, so the application has them already. An entry must not be
+//     applied twice.
+//   - The commit index is the maximum of hard.Commit and the applied index. hard.Commit can be
+//     below the applied index, because the caller doesn't always sync a new commit index.
+//   - lastConfIndex is the last index. newRaftLog doesn't search the log, so it must assume that
+//     the last entry is a configuration change.
 //
 // If storage fails, the returned error wraps the error of storage and says which read failed. If
 // the commit or applied index is beyond the last entry, the error is ErrBadConfig: no crash can

@@ -7,15 +7,16 @@ import (
 
 // Snapshots (§7): a follower whose next entry is compacted receives the state instead.
 
-// sendSnapshot sends the snapshot of Storage to the follower p.id, in a MsgSnap that need not wait
-// for the disk ([raft.send]). Afterwards p.state is ProgressSnapshot, and p.pendingSnapshot is the
-// index of the snapshot. In this state the leader sends the follower no appends.
+// sendSnapshot sends the snapshot of Storage to the follower p.id, in a MsgSnap. The message can
+// leave before the write to disk ([raft.send]). Afterwards p.state is ProgressSnapshot, and
+// p.pendingSnapshot is the index of the snapshot. In this state the leader sends the follower no
+// appends.
 //
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
 // In two cases sendSnapshot sends nothing and returns nil:
-//   - The follower has not responded lately: p.active is false. A snapshot is expensive, so Storage
-//     is not even asked.
+//   - The follower has not responded lately: p.active is false. A snapshot is expensive, so don't
+//     ask Storage for one.
 //   - Storage is still creating the snapshot, and returns ErrSnapshotTemporarilyUnavailable.
 //
 // In both cases p.state becomes ProgressProbe, and p.probeSent becomes true. The follower's next
@@ -58,31 +59,33 @@ func (m *Message) checkSnapshot() error {
 	return nil
 }
 
-// handleSnapshot is the follower's side of a MsgSnap. The message may arrive late or twice, and
-// must undo nothing. Below, meta is m.Snapshot.Metadata.
+// handleSnapshot is the follower's side of a MsgSnap. The message can arrive late or twice, and
+// must not take the follower back to an older state. Below, meta is m.Snapshot.Metadata.
 //
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
 // There are three cases:
 //  1. meta.Index <= r.log.committed. Nothing changes.
 //  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). The commit index
-//     becomes meta.Index. All entries stay, because the follower may have acknowledged the later
-//     ones.
+//     becomes meta.Index. All entries stay, because the follower has perhaps acknowledged the
+//     entries after meta.Index.
 //  3. Otherwise the snapshot replaces the log.
 //
 // After case 3:
-//   - The log has no entries. Its last index, committed and applying are meta.Index, and its last
-//     term is meta.Term. The applied index stays.
-//   - The snapshot is pending in unstable, and the next Ready returns the snapshot in place of the
-//     entries that it covers.
-//   - The end of an earlier write no longer marks anything as durable.
-//   - meta.ConfState is in effect (newMembership, switchToConfig), even if this node is no member
-//     of that configuration.
-//   - The log has its own copy of the metadata (ConfState.clone), because other nodes may share m.
+//   - The log has no entries. Its last index, r.log.committed and r.log.applying are meta.Index,
+//     and its last term is meta.Term. r.log.applied doesn't change.
+//   - The snapshot is pending in the log's unstable part, and the next Ready returns the snapshot
+//     in place of the entries that it covers.
+//   - The log has no records of unfinished writes (r.log.writes). When such a write ends, it must
+//     mark nothing as durable.
+//   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
+//     is not a member of that configuration.
+//   - The log has its own copy of the metadata (ConfState.clone), because other nodes can share m.
 //     The snapshot's Data needs no copy.
 //
-// In all three cases the follower answers with a MsgAppResp that waits for the disk (sendDeferred).
-// Its Index is the commit index afterwards: the two logs are equal up to there.
+// In all three cases the follower answers with a MsgAppResp that must leave only after the write to
+// disk (sendDeferred). Its Index is the new value of r.log.committed: the two logs are equal up to
+// that index.
 //
 // If Storage fails, handleSnapshot returns the error, changes nothing and sends nothing.
 func (r *raft) handleSnapshot(m *Message) error {
@@ -114,18 +117,20 @@ func (l *raftLog) restore(s *Snapshot) {
 	l.lastTerm = s.Metadata.Term
 }
 
-// reportSnapshot ends the leader's wait for the snapshot that it has sent to the member id. Without
-// the report, the leader would wait forever for a lost snapshot.
+// reportSnapshot tells the leader whether its snapshot has arrived at the member with this id.
+// Without the report, the leader would wait forever for a lost snapshot.
 //
 // The call changes nothing if this node is not the leader, if id is not a member, or if the
 // member's state is not ProgressSnapshot.
 //
 // Otherwise the member's state becomes ProgressProbe with probeSent set, so the next append waits
-// for a response to a heartbeat. The member's next depends on status:
-//   - SnapshotFinish: the snapshot has arrived, and next becomes pendingSnapshot+1.
-//   - Any other status: next stays at the compacted entry, which leads to another snapshot.
+// for a response to a heartbeat. With p as the member's progress, p.next depends on status:
+//   - SnapshotFinish: the snapshot has arrived, and p.next becomes p.pendingSnapshot+1.
+//   - Any other status: p.next doesn't change. That entry is compacted, so the leader will send
+//     another snapshot.
 //
-// match never changes here. A snapshot that has arrived may not be installed yet.
+// p.match never changes here, because it is possible that the member has not installed the snapshot
+// yet.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {
 		return

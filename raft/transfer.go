@@ -5,23 +5,24 @@ import "fmt"
 // Leadership transfer (dissertation §3.10). The leader stops accepting proposals, replicates its log to the target, and
 // tells it to campaign at once. If the target hasn't won after an election timeout, the leader aborts the transfer.
 
-// transferLeader handles a request to make the node to the leader.
+// transferLeader handles a request to move the leadership to another node, the target. The argument
+// to is the id of the target.
 //
 // A node that is not the leader forwards the request to its leader, in a MsgTransferLeader with
 // Context = to. If the node knows no leader, or if Config.DisableForwarding is set, the error is
 // ErrNoLeader.
 //
 // On the leader, the first case that fits applies:
-//  1. to is not a voter. The error is ErrBadTransfer, and nothing changes.
-//  2. to is the leader itself. A transfer in progress ends (abortTransfer).
-//  3. to is the transferee already. Nothing changes. If transferElapsed began again, a client that
-//     repeats its request could stop the writes forever.
-//  4. Otherwise to becomes the transferee, in place of any earlier one, and transferElapsed begins
-//     again at 0.
+//  1. The target is not a voter. The error is ErrBadTransfer, and nothing changes.
+//  2. The target is the leader itself. A transfer in progress ends (abortTransfer).
+//  3. The target is the transferee already. Nothing changes. Don't reset transferElapsed: a client
+//     that repeats its request could then block all writes forever.
+//  4. Otherwise the target becomes the transferee, and replaces any earlier transferee.
+//     transferElapsed becomes 0.
 //
-// In case 4 the transfer waits only for the target's log. If the target has the leader's whole log,
-// the target is told to campaign now (maybeSendTimeoutNow). Otherwise an append to the target is
-// due now (sendIfEmpty), because earlier appends may be lost.
+// In case 4, if the target has the leader's whole log, tell the target to campaign now
+// (maybeSendTimeoutNow). Otherwise set sendIfEmpty in the target's progress. The leader will then
+// send an append even without new entries, because earlier appends can be lost.
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -63,9 +64,9 @@ func (r *raft) transferring() bool {
 //
 // You may assume that this node is the leader. The function runs whenever p.match has risen.
 //
-// The message may arrive at any time, even after the transfer was aborted, and the target doesn't
-// wait for the end of a lease. So a leader that sends the message has no lease for the rest of its
-// term (reads.leaseRevoked).
+// The message can arrive at any time, even after the transfer was aborted, and the target doesn't
+// wait for the end of a lease. So set reads.leaseRevoked when you send the message. The leader then
+// has no lease for the rest of its term.
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return
@@ -119,15 +120,15 @@ func (r *raft) handleTimeoutNow(m *Message) {
 	r.maybeCampaignForTransfer()
 }
 
-// maybeCampaignForTransfer begins a campaign with force if all these conditions hold:
+// maybeCampaignForTransfer begins a campaign with force = true if all these conditions hold:
 //   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term. The
 //     value 0 means that no leader has asked.
 //   - This node is a follower and a voter.
 //   - This node is [raft.promotable].
 //
-// Without force, the other nodes would stick to the old leader. A node may have to apply a
-// configuration change before it is promotable, so this function also runs whenever entries have
-// been applied.
+// Without force, the other nodes would ignore the vote requests, because they still trust the old
+// leader. Sometimes a node becomes promotable only when it has applied a configuration change, so
+// this function also runs whenever entries have been applied.
 func (r *raft) maybeCampaignForTransfer() {
 	called := r.timeoutNowTerm != 0 && r.timeoutNowTerm == r.term && r.role == StateFollower
 	if !called || !r.members.isVoter(r.id) || !r.promotable() {

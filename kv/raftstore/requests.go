@@ -86,8 +86,8 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 // On success byLease returns true and a [regionSnapshot] with the region and the term of the view.
 //
 // byLease returns false if the view doesn't allow the read, if the region has no view, or if the
-// engine fails. No engine snapshot stays open then. The loop will serve the read, or find the right
-// error.
+// engine fails. No engine snapshot stays open then. The caller then passes the read to the store's
+// loop, which serves the read or returns an error.
 func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	view := s.views.of(rc.GetRegionId())
 	if view == nil || !view.Serves(contextOf(rc), s.opts.ClusterID, rc.GetTerm(), s.now()) {

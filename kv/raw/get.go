@@ -22,8 +22,9 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 	return value, found, err
 }
 
-// BatchGet returns the pair of each key in keys that has a live pair, in the order of keys. A key
-// that is listed twice is returned twice. The total size of the result is limited (result.add).
+// BatchGet returns the pairs of the given keys, in the order of the list keys. A key is skipped if
+// it has no pair, or if its pair has expired. A key that is listed twice is returned twice. The
+// total size of the result is limited (result.add).
 //
 // Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
 // c, a and c.
@@ -59,11 +60,12 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup reads the pair of key in the column family cf. It returns the value, and the second at
-// which the pair expires, or noExpiry. decodeValue gets both from the stored bytes. The value
-// belongs to the caller.
+// lookup reads the pair of key in the column family cf. It returns the value and the expiry time of
+// the pair. The expiry time is in seconds, or is noExpiry. decodeValue gets both results from the
+// stored bytes. The value belongs to the caller.
 //
-// If key has no pair, or if the pair has expired at the second now, found is false and err is nil.
+// now is the present time, in seconds. If key has no pair, or if the pair has expired by that time,
+// lookup returns found = false and err = nil.
 //
 // The errors are:
 //   - ErrEmptyKey or ErrKeyTooLarge if key is invalid (checkKey). Then lookup reads nothing.

@@ -19,10 +19,11 @@ func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error
 	return batch, nil
 }
 
-// BatchPut returns one batch that sets all pairs. If two pairs have the same key, the later pair
-// counts.
+// BatchPut returns one batch that sets all pairs. If two pairs have the same key, the key gets the
+// value of the later pair.
 //
-// ttls has the times to live (ttlOf), and must have one of three lengths:
+// ttls has the time to live (TTL) of the pairs (ttlOf). len(ttls) must be one of these three
+// numbers:
 //   - 0: no pair expires.
 //   - 1: ttls[0] is for all pairs.
 //   - len(pairs): ttls[i] is for pairs[i].
@@ -57,8 +58,8 @@ func ttlOf(i int, ttls []uint64) uint64 {
 }
 
 // addPut checks key and value (checkPair), and adds a put of the pair to batch. The batch gets the
-// stored form of the value (encodeValue). The stored form includes the second at which the pair
-// expires, which follows from ttl and now ([expiry]).
+// stored form of the value (encodeValue). The stored form includes the expiry time of the pair,
+// which [expiry] computes from the arguments ttl and now.
 //
 // After an error batch is unchanged. The errors are ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
 // and ErrBadTTL.

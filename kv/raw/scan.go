@@ -34,12 +34,11 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the first options.Limit live pairs of the range, in the direction of the scan. A
-// pair is live if it has not expired at the second now.
+// Scan returns the first options.Limit live pairs of the range, in the direction of the scan. The
+// argument now is the present time, in seconds. A pair is live if it has not expired by that time.
 //   - Keys and values are copies. With KeyOnly every value is nil.
 //   - The total size of the result is limited (result.add).
-//   - Scan moves the iterator no further than necessary: not beyond the pair that reaches the
-//     limit.
+//   - When the result has options.Limit pairs, Scan must not move the iterator again.
 //
 // After an error there is no result. The errors are:
 //   - ErrInvertedRange or ErrKeyTooLarge if the range is invalid.
@@ -74,17 +73,18 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls visit for each live pair with lower <= key < upper. A pair is live if it has not
-// expired at the second now. The keys ascend, or descend if reverse is true. The walk ends at the
-// end of the range, or when visit returns false or an error.
+// walk calls the function visit for each live pair with lower <= key < upper. The argument now is
+// the present time, in seconds. A pair is live if it has not expired by that time. The keys come in
+// ascending order, or in descending order if reverse is true. The walk ends at the end of the
+// range, or when visit returns false or an error.
 //
 // visit gets the key, and the value without its expiry (decodeValue). You may assume that visit
 // doesn't keep the two slices after the call.
 //
 // walk closes its iterator on every path. The errors are:
 //   - Any error of visit or of the snapshot.
-//   - The error of the iterator. An iterator that has failed looks like an iterator at the end of
-//     the range.
+//   - The error of the iterator. Check that error when the iterator has no more pairs, because a
+//     failed iterator has no more pairs either.
 //   - engine.ErrCorrupt if a stored value doesn't decode.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {

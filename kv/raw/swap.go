@@ -32,10 +32,10 @@ type Swapped struct {
 
 // CompareAndSwap reads swap.Key and tests the condition of swap. If the condition is true, the
 // returned batch writes swap.Value with swap.TTL. If the condition is false, the batch is nil. In
-// both cases Swapped says what the key had before.
+// both cases the result of type Swapped says what the key had before.
 //
-// The caller must keep other writers away from the key, from before the snapshot is taken until the
-// batch is written. CompareAndSwap may assume so.
+// You may assume that no other request writes the key between the snapshot and the write of the
+// batch. The caller must make sure of that.
 //
 // The errors are:
 //   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the new pair is invalid, even
@@ -57,8 +57,8 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	return swapped, batch, nil
 }
 
-// matches reports whether the condition of s is true. existed says whether the key has a pair, and
-// previous is the value of that pair.
+// matches reports whether the condition of s is true. The argument existed says whether the key has
+// a pair, and the argument previous is the value of that pair.
 //
 // With s.ExpectAbsent, the key must have no pair. Otherwise the key must have a pair with the value
 // s.Expected. A missing pair is not the same as a pair with an empty value.

@@ -20,11 +20,11 @@ type writer func(cf engine.CF) (*engine.Batch, error)
 // An evaluator reads from a snapshot and returns the batch to write. A nil or empty batch writes nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read runs f on one snapshot of s.storage. f also gets the column family that cfName names
+// read calls f on one snapshot of s.storage. f also gets the column family that cfName names
 // (engine.ParseCF).
 //
-// f gets the snapshot through [limited], so that a long scan ends when its request ends. read
-// closes the snapshot on every path, and ignores the error of Close.
+// Wrap the snapshot with [limited] before you pass it to f, so that a long scan ends when its
+// request ends. read closes the snapshot on every path, and ignores the error of Close.
 //
 // read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
@@ -43,8 +43,8 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 // write calls f with the column family that cfName names, and writes the batch that f returns in
 // one Write of s.storage.
 //
-// write holds shared latches on the batch's keys (latchShared) from before the Write until the
-// Write has returned. write releases the latches on every path.
+// write takes shared latches on the batch's keys (latchShared) before the Write, and holds them
+// until the Write has returned. write releases the latches on every path.
 //
 // write returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or of the
 // storage.
@@ -68,12 +68,12 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 // readModifyWrite runs f on a snapshot (evaluate), and writes the batch that f returns. A nil or
 // empty batch is not written.
 //
-// The read and the write are one step: no other request may write keys between the snapshot and the
-// end of the Write. So:
-//   - readModifyWrite holds exclusive latches on keys (latches.Exclusive) from before the snapshot
-//     until the Write has returned. It releases the latches on every path.
+// The read and the write are one step: between the snapshot and the end of the Write, other
+// requests must not write any key in the list keys. So:
+//   - readModifyWrite takes exclusive latches on these keys (latches.Exclusive) before the
+//     snapshot, and holds them until the Write has returned. It releases the latches on every path.
 //   - The Write gets the kvrpcpb.Context that evaluate returns, instead of rc. With that context
-//     the Write fails if another peer has led the region since the snapshot.
+//     the Write fails if another peer has been the region's leader since the snapshot.
 //
 // readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
 // of the storage.

@@ -12,12 +12,12 @@ import (
 )
 
 // RawGet returns the value of the request's key. If the key has no value, the response has NotFound
-// set. An empty value is a value, so NotFound is false then.
+// set. If the key has an empty value, NotFound is false.
 //
 // RawGet reads with raw.Get, on the snapshot that s.read provides, at the time s.now().
 //
 // RawGet returns every error unchanged. You may assume that the caller discards the response after
-// an error, and builds its own.
+// an error, and builds a new response.
 func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {

@@ -40,8 +40,8 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 // If the key has a lock of this transaction:
 //   - If commitTS < lock.MinCommitTS, the error is CommitTSExpiredError. Such a commit would change
 //     what a reader has seen.
-//   - Otherwise the lock is deleted, and the key gets a write record at commitTS. [committed] makes
-//     the record, and extendCommit completes the record.
+//   - Otherwise the lock is deleted, and the key gets a write record at commitTS. Build the record
+//     with the function [committed], and then pass the record to extendCommit.
 //
 // If the key has no lock of this transaction, batch stays unchanged:
 //   - If the transaction is already committed on the key, the result is nil. This client or another
@@ -74,9 +74,9 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 	return nil
 }
 
-// committed returns the write record that replaces lock at the commit. The commit deletes the lock.
-// So the record must have all that readers need from the lock: the kind of the change, the start
-// timestamp, the short value, and LastChange.
+// committed returns the write record that replaces the given lock when its transaction commits. The
+// commit deletes the lock. So the record must have all that readers need from the lock: the kind of
+// the change, the start timestamp, the short value, and LastChange.
 func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }

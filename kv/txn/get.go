@@ -40,13 +40,13 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 	return get(reader, key, read)
 }
 
-// get returns the value of userKey that read sees. It does the work of Get, with a reader that
-// several reads share.
+// get returns the value of userKey at the timestamp read.TS. It is like Get, but takes a reader, so
+// that several reads can share one reader.
 //
 // The first case that fits applies:
 //  1. userKey is invalid. get returns the error of checkKey.
-//  2. The key has a lock that blocks the read. The committed versions can't tell the value, so get
-//     returns what valueOfLock returns.
+//  2. The key has a lock that blocks the read. The value then depends on the transaction of that
+//     lock, and get returns the results of valueOfLock.
 //  3. Otherwise get returns the key's value at read.TS.
 //
 // get returns the errors of reader.
@@ -65,14 +65,15 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 	return reader.Get(key, read.TS)
 }
 
-// blockedBy reports whether lock, the lock on key, blocks the read. A lock blocks a read if the
+// blockedBy reports whether the given lock blocks the read of key. A lock blocks a read if the
 // commit of the lock could change the result.
 //
-// A lock doesn't block the read in each of these cases:
+// The result is false in each of these cases:
 //   - lock.Kind is KindLock, so the commit changes no value.
 //   - lock.StartTS or lock.MinCommitTS is above read.TS. The transaction can't commit at or
 //     below read.TS.
-//   - lock.StartTS is in read.Resolved, which says the same about the transaction.
+//   - lock.StartTS is in read.Resolved. The transactions in that list can't commit at or below
+//     read.TS either.
 //   - [Read.exempts] reports true for the lock.
 //
 // Every other lock blocks the read.

@@ -84,10 +84,10 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 }
 
 // lockKey adds the pessimistic lock of userKey to batch. The lock has Primary, StartTS,
-// ForUpdateTS, TTL and MinCommitTS from req. The result is what the transaction sees of the key at
-// req.ForUpdateTS: Found, and also Value if req.ReturnValues is set.
+// ForUpdateTS, TTL and MinCommitTS from req. In the result, Found says whether the key has a value
+// at req.ForUpdateTS. If req.ReturnValues is set, Value is that value.
 //
-// If the key has a lock:
+// If the key already has a lock, there are four cases:
 //   - The lock belongs to another transaction. The error is KeyIsLockedError.
 //   - This transaction has prewritten the key, and the value in the lock must not be lost. The
 //     error is ErrBadMutation.
@@ -95,10 +95,9 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //     lock stays as it is, and lockKey succeeds.
 //   - The lock is this transaction's pessimistic lock, with a lower ForUpdateTS. The new lock
 //     replaces the old lock. TTL and MinCommitTS are each the maximum of the old and the new value,
-//     because other requests may have raised them.
+//     because other requests can raise these fields.
 //
-// If the key has no lock, the transaction must not have ended on the key, and must see all that has
-// happened to the key. The first case that fits applies:
+// If the key has no lock, lockKey checks the key's write records. The first case that fits applies:
 //  1. The transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
 //  2. The transaction is committed on the key, or the key has a write record of any kind with
 //     CommitTS > req.ForUpdateTS. The error is [LockRequest.conflict].
@@ -170,14 +169,14 @@ func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	return lock
 }
 
-// UnlockKeys returns a batch that releases pessimistic locks on keys. A lock is deleted if all
-// these conditions hold:
+// UnlockKeys returns a batch that releases pessimistic locks on the given keys. A lock is deleted
+// if all these conditions hold:
 //   - The lock is pessimistic.
 //   - lock.StartTS == startTS.
 //   - lock.ForUpdateTS <= forUpdateTS.
 //
-// All other locks stay, because the request may arrive late. The batch writes no record, because
-// the transaction may go on and lock the keys again.
+// All other locks stay, because the request can arrive late. The batch writes no record, because
+// the transaction can continue and lock the keys again.
 //
 // After an error there is no batch. Errors come from checkKeys and from the snapshot.
 func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64) (*engine.Batch, error) {

@@ -86,16 +86,16 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 	return l.locks
 }
 
-// Prewrite returns a batch that locks the keys of all mutations together with their new values, or
-// locks none of the keys (Percolator, figure 6). Once all keys of a transaction are prewritten,
-// only a rollback can prevent the commit.
+// Prewrite returns a batch that locks the keys of all mutations, and stores their new values
+// (Percolator, figure 6). The batch locks either all keys or no key. Once all keys of a transaction
+// are prewritten, only a rollback can prevent the commit.
 //
-// req must pass [PrewriteRequest.check]. Prewrite returns the error of that check, and any error of
-// the snapshot. After any error there is no batch and no result.
+// First check req with [PrewriteRequest.check]. Prewrite returns the error of that check, and any
+// error of the snapshot. After any error there is no batch and no result.
 //
-// Each key gets a verdict, which is nil or an error. Each error asks for another reaction of the
-// client, so the first case that fits applies:
-//  1. The key has a lock of this transaction: nil. The request may arrive twice.
+// Each key gets a verdict, which is nil or an error. The client reacts differently to each error,
+// so the order of the cases matters. The first case that fits applies:
+//  1. The key has a lock of this transaction: nil. The request can arrive twice.
 //  2. The transaction is committed on the key: CommittedError. The request is late.
 //  3. The transaction is rolled back on the key: WriteConflictError with the reason SelfRolledBack.
 //     Both conflict timestamps are req.StartTS.
@@ -110,15 +110,15 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //
 // The verdicts of all keys together decide the answer. Again the first case that fits applies:
 //  1. Some key has a CommittedError. The whole request has succeeded before, and the result is
-//     [PrewriteRequest.repeated]. This holds even if a key that was only checked has a conflict by
-//     now.
+//     [PrewriteRequest.repeated]. This is so even if another key, with OpCheckNotExists, has a
+//     conflict now.
 //  2. Some key has an error other than KeyIsLockedError. Prewrite returns the first such error.
 //  3. Some keys have a KeyIsLockedError. The result lists these keys ([lockList.add]), and the
 //     error is nil.
 //  4. All verdicts are nil. Each key gets a lock (target.lock, putLocks), except a key with
 //     OpCheckNotExists or with target.existing.
 //
-// In the cases 1 to 3 nothing is written, and the batch may be nil.
+// In the cases 1 to 3 nothing is written, and the batch can be nil or empty.
 //
 // A new lock has the kind of its mutation, and has Primary, StartTS, TTL, TxnSize and MinCommitTS
 // from req. For a put or an insert the lock also holds the value. A value that is longer than

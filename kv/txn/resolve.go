@@ -71,13 +71,13 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 	return found.keys, next, nil
 }
 
-// Resolve returns a batch that commits or rolls back the locks on keys, as their primaries have
-// decided. ended maps the start timestamp of a transaction to its commit timestamp, or to 0 if the
-// transaction was rolled back.
+// Resolve returns a batch that commits or rolls back the locks on the given keys. The argument
+// ended has the outcomes of transactions: it maps the start timestamp of a transaction to its
+// commit timestamp, or to 0 if the transaction was rolled back.
 //
 // For each key:
-//   - If the key has no lock, or if the lock's StartTS is not in ended, the key is skipped. Another
-//     client may have resolved the lock already.
+//   - If the key has no lock, or if the lock's StartTS is not in the map ended, the key is skipped.
+//     Perhaps another client has resolved the lock already.
 //   - If ended[lock.StartTS] is 0, the lock is rolled back (rollbackKey).
 //   - Otherwise the lock is committed at ended[lock.StartTS] (commitResolved).
 //

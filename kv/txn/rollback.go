@@ -59,7 +59,7 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //   - The key has no lock and no long value of this transaction. A lock of another transaction
 //     stays.
 //   - The key has a record of the rollback (recordRollback), even if the key had no lock. The
-//     record stops a prewrite that is still on its way.
+//     record stops a prewrite that arrives later.
 //
 // rollbackKey also returns the errors of reader.
 func rollbackKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS uint64) error {

@@ -20,8 +20,8 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// Scan returns the first options.Limit pairs of the range that read sees, in the direction of the
-// scan. With KeyOnly every value is nil.
+// Scan returns the first options.Limit pairs of the range, in the direction of the scan. It reads
+// the values at the timestamp read.TS. With KeyOnly every value is nil.
 //
 // Scan treats each key as Get does (blockedBy, valueOfLock), with one difference. Where Get would
 // return a KeyIsLockedError, the scan goes on, so that the client learns of many locks at once. The

@@ -75,8 +75,9 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus returns the status of the transaction req.StartTS, which its primary key decides.
-// batch gets the writes that make the answer final.
+// primaryStatus returns the status of the transaction that began at req.StartTS. The state of the
+// transaction's primary key decides the status. If a case below changes that state, add the writes
+// to batch.
 //
 // You may assume that lock is the transaction's own lock on req.Primary, or nil if there is no such
 // lock.
@@ -85,24 +86,26 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 // is rolled back on the primary, and the action is TTLExpireRollback.
 //
 // If lock has not expired, the transaction is alive. The lock stays, and the status has the lock. A
-// reader should not wait for the transaction, so:
-//   - If req.CallerStartTS is 0, the caller is a writer, and gains nothing from a later commit. The
+// reader should not have to wait for the transaction. So primaryStatus tries to raise
+// lock.MinCommitTS above the reader's timestamp:
+//   - If req.CallerStartTS is 0, the caller is a writer, and a higher MinCommitTS would not help a
+//     writer. The action is NoAction.
+//   - If lock.MinCommitTS is 0, the transaction's client doesn't support a raised MinCommitTS. The
 //     action is NoAction.
-//   - If lock.MinCommitTS is 0, the transaction's client can't handle a later commit. The action is
-//     NoAction.
 //   - Otherwise the action is MinCommitTSPushed, and the lock has MinCommitTS > req.CallerStartTS
-//     afterwards. A MinCommitTS that is high enough stays.
+//     afterwards. If MinCommitTS is already that high, don't change it.
 //
-// The transaction must be able to get a raised MinCommitTS as a timestamp soon. So a raised value
-// is in this range:
+// The transaction will need a commit timestamp >= MinCommitTS, so the new MinCommitTS must not be
+// far in the future. It must be in this range:
 //
 //	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
 //
 // If lock is nil:
-//   - If the transaction has ended on the key, the status says how. The action is NoAction.
-//   - Otherwise its prewrite may still arrive. With req.RollbackIfNotExist that prewrite must fail,
-//     and the action is LockNotExistRollback. Without req.RollbackIfNotExist the error is
-//     TxnNotFoundError.
+//   - If the transaction has ended on the key, the status says whether it was committed or rolled
+//     back. The action is NoAction.
+//   - Otherwise the prewrite can still arrive. With req.RollbackIfNotExist, roll the transaction
+//     back on the key, so that this prewrite will fail. The action is then LockNotExistRollback.
+//     Without req.RollbackIfNotExist the error is TxnNotFoundError.
 //
 // primaryStatus also returns the errors of reader.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

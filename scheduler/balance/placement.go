@@ -14,39 +14,39 @@ import (
 const tolerance = 0.02
 
 // check returns the operator that the region r needs most, or nil. Operators must not undo each
-// other, so that a cluster without other changes comes to rest.
+// other, so that a cluster without other changes finally needs no more operators.
 //
-// If r's leader has not reported (r.Term is 0), or if the leader's store doesn't respond, the
-// result is nil. No store could execute an operator.
+// If r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store doesn't respond,
+// the result is nil. No store could execute an operator.
 //
-// To compare two stores as places for a replica, use the first rule that tells the two apart:
+// To compare two stores as places for a replica, use the first rule in which the two stores differ:
 //  1. A store that is not lost is better than a lost store.
-//  2. The store that shares less of its location with the region's other replicas is better
-//     ([shared]).
+//  2. The store whose location has less in common with the locations of the region's other replicas
+//     is better ([shared]).
 //  3. The store with the lower load is better.
 //
 // A store can get a new replica only if the store is in all.accepting, has no replica of r, and is
-// adding fewer than all.addLimit replicas.
+// at present receiving fewer than all.addLimit replicas.
 //
-// These are the needs, the most urgent one first. Only the first need that r has counts. If that
-// need can't be met now, the result is nil.
-//  1. r has a learner that an earlier operator has left. The learner is promoted, or removed if its
-//     store is lost.
+// A region can have the following five needs. The most urgent need is first. check handles only the
+// first need that r has. If no operator for that need is possible now, the result is nil.
+//  1. r has a learner that remains from an unfinished operator. The learner is promoted, or removed
+//     if its store is lost.
 //  2. r has more than all.replicas replicas. The replica in the worst place is removed.
 //  3. r lacks a replica (lacksReplica). A replica is added in the best place.
-//  4. A replica can move to a better place. Of all possible moves, check chooses the move that
-//     gains most by the three rules.
+//  4. A replica can move to a better place. Of all possible moves, check chooses the move with the
+//     greatest improvement, according to the three rules above.
 //  5. The leadership can move, in a single step, to the follower that [stores.operator] would
 //     choose. After the move, the old store must still lead more than 1+tolerance times as many
 //     regions as the new store.
 //
-// A move that gains only by the load is possible only under two more conditions. The old store
-// responds, because a silent store may come back. And after the move the old store is still the
-// fuller one (staysFuller).
+// If the new store is better only by rule 3, the load, a move needs two more conditions. First, the
+// old store responds, because a store that is silent now can come back. Second, after the move the
+// old store is still fuller than the new store (staysFuller).
 //
-// settled is false for a minute after an administrator has changed r by hand. check must not undo
-// such a change. So if settled is false, check meets only the needs 1 and 3, and need 4 for a
-// replica on a lost store.
+// The argument settled is false for a minute after an administrator has changed r by hand. check
+// must not undo such a change. So if settled is false, check handles only the needs 1 and 3, and
+// need 4 for a replica on a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -100,21 +100,23 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < possible-1+possible%2
 }
 
-// operator returns an Operator that gives the region r a voter on the store to, and removes r's
-// replica on the store from. If to is nil, nothing is added. If from is nil, nothing is removed.
-// The Operator has RegionID, Steps and Reason set. reason is free text for the log.
+// operator returns an Operator that moves a replica of the region r. The argument from is the
+// source store, and the argument to is the target store. The Operator adds a voter on the target
+// store, and removes the replica on the source store. If to == nil, nothing is added. If
+// from == nil, nothing is removed. The Operator has RegionID, Steps and Reason set. reason is free
+// text for the log.
 //
 // After each step, a majority of the voters must have the data. So a new replica begins as a
-// learner. AddLearner does no harm if to already has a learner.
+// learner. The step AddLearner does no harm if the target store already has a learner.
 //
-// A leader can't remove itself. If from has the leader, the leadership must move before the
-// removal. The candidates are:
-//   - The store to, if to is not nil.
-//   - The store of each follower that can serve at once. The store responds and is not lost, and
-//     the follower is in neither r.Pending nor r.Down.
+// A leader can't remove itself. If the leader is on the source store, the leadership must move
+// before the removal. The candidates are:
+//   - The target store, if there is one.
+//   - The store of each follower that could become the leader at once. That means: the store
+//     responds and is not lost, and the follower is in neither r.Pending nor r.Down.
 //
-// The candidate with the fewest leaders gets the leadership. If there is no candidate, operator
-// returns nil.
+// The candidate store that leads the fewest regions gets the leadership. If there is no candidate,
+// operator returns nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {

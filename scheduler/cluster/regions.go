@@ -21,11 +21,11 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies the heartbeat info to the view, and returns what has changed. Heartbeats may
-// arrive in any order, and the view must never go back to an older state.
+// update applies one heartbeat, the argument info, to the view rs. It returns what has changed.
+// Heartbeats can arrive in any order, and the view must never go back to an older state.
 //
-// Below, the record is what the view has under the id of info's region. An error leaves the view
-// unchanged.
+// Below, "the record" means the RegionInfo that the view already has for the same region id. An
+// error leaves the view unchanged.
 //
 // The error is ErrStale in each of these cases:
 //   - The record has a higher Version or a higher ConfVer than info.
@@ -37,13 +37,14 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 //   - Both have the same ConfVer, but different sets of peers. The order of the peers doesn't
 //     matter.
 //
-// Otherwise info replaces the record and all other regions that info overlaps, in byID, ordered and
-// loads. Every peer counts for the load of its store, also a learner. Most heartbeats don't change
-// a range, and such a heartbeat should not move the elements of ordered.
+// Otherwise info replaces the record and all other regions that info overlaps, in the fields
+// rs.byID, rs.ordered and rs.loads. Every peer counts for the load of its store, also a learner.
+// Most heartbeats don't change a range, and such a heartbeat should not move the elements of
+// rs.ordered.
 //
-// In the result, Meta says that the epoch is new, and Leader says that the leader is new. Both are
-// true if the view had no record. Removed has the ids of the other regions that info has replaced,
-// in the order of their keys.
+// In the result, Meta is true if the epoch has changed, and Leader is true if the leader has
+// changed. Both are true if the view had no record. Removed has the ids of the other regions that
+// info has replaced, in the order of their keys.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -170,8 +171,8 @@ func (rs *regions) coverAllKeys() bool {
 
 // byKey returns the region that contains key, or false if the view has no such region.
 //
-// Each lookup of a client calls byKey. So byKey must use a binary search, and not visit every
-// region.
+// byKey runs each time that a client asks for a region. So byKey must use a binary search, and not
+// visit every region.
 func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	if i, ok := rs.position(key); ok {
 		return *rs.ordered[i], true
@@ -212,9 +213,9 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap the range keys, in the order of their keys. If there are
-// more than limit such regions, scan returns the first limit ones. The result has gaps where the
-// view knows no region.
+// scan returns the regions that overlap the given range, in the order of their keys. The argument
+// limit is the maximum length of the result: scan stops when it has so many regions. The result has
+// gaps where the view knows no region.
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&

@@ -125,44 +125,45 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run locks all keys with their new values, and commits the transaction. run never claims more than
-// it knows. Afterwards c.outcome, c.commitTS and c.rest tell Finish what to do. There are three
-// outcomes:
+// run prewrites all keys, and commits the transaction. Afterwards c.outcome, c.commitTS and c.rest
+// tell Finish what to do. Set c.outcome to committed or rolledBack only if that outcome is certain.
+// There are three outcomes:
 //   - committed: the error is nil. c.rest has the keys that are still locked.
-//   - rolledBack: the transaction can never commit. c.rest has the keys that may be locked. If any
-//     prewrite was Unanswered, these are all keys.
-//   - unknown: a request that would commit the transaction may have arrived, or may still arrive.
-//     The error wraps ErrUndetermined and the cause.
+//   - rolledBack: the transaction can never commit. c.rest has the keys that are perhaps locked. If
+//     any prewrite was Unanswered, c.rest has all keys.
+//   - unknown: run has sent a request that would commit the transaction, and doesn't know whether a
+//     store has executed that request or will execute it later. The error wraps ErrUndetermined and
+//     the cause.
 //
 // The first phase sends the prewrite that [commit.request] builds from c.minCommitTS, c.async and
-// c.onePhase. If some parts of the prewrite meet locks, only these parts are sent again. Before
-// each new attempt, checkWait must allow the wait, and [resolve] handles the locks. checkWait reads
-// c.unanswered, which says whether any prewrite so far was Unanswered.
+// c.onePhase. If some parts of the prewrite are blocked by locks, only these parts are sent again.
+// Before each new attempt, call checkWait, which can forbid the attempt, and then pass the locks to
+// [resolve]. checkWait reads c.unanswered, which says whether any prewrite so far was Unanswered.
 //
-// With c.async or c.onePhase, the prewrite itself may commit the transaction:
-//   - The commit must not land below a transaction that has already finished. So c.minCommitTS is a
-//     new timestamp before the first prewrite.
+// With c.async or c.onePhase, the prewrite itself can commit the transaction:
+//   - The commit timestamp must not be below the commit timestamp of a transaction that has already
+//     finished. So set c.minCommitTS to a new timestamp before the first prewrite.
 //   - If a part has a OnePCCommitTS, the transaction is committed at that timestamp, and has no
 //     locks.
 //   - If a part succeeds without a MinCommitTS, c.async becomes false and stays false.
 //   - If c.async is still true when all parts have succeeded, the transaction is committed at the
 //     greatest MinCommitTS.
 //
-// If the prewrite fails, the outcome is unknown if all these conditions hold, and rolledBack
-// otherwise:
+// If the prewrite fails, the outcome is usually rolledBack. But the outcome is unknown if all these
+// conditions hold:
 //   - c.async or c.onePhase is still true.
-//   - Some prewrite was Unanswered, so a copy of the request may still commit the transaction.
+//   - Some prewrite was Unanswered, so a copy of the request can still commit the transaction.
 //   - The error is not a refusal (isRefusal).
 //
 // If the prewrite succeeds but doesn't commit the transaction, the second phase follows. The commit
 // of the primary decides (Cluster.CommitPrimary, with [commit.keys]):
-//   - The commit timestamp must be above all reads that have missed the locks. So run gets the
-//     timestamp after the prewrite (commitTimestamp). The timestamp is at least every MinCommitTS
-//     that a store has named.
-//   - A CommitTSExpiredError names a higher MinCommitTS. run tries again with a new timestamp.
+//   - The commit timestamp must be above the timestamp of every read that ran before the locks were
+//     written. So run gets the timestamp after the prewrite (commitTimestamp). The timestamp is at
+//     least every MinCommitTS that a store has returned.
+//   - A CommitTSExpiredError contains a higher MinCommitTS. run tries again with a new timestamp.
 //   - A TxnLockNotFoundError proves that the transaction is rolled back.
 //   - After any other error of CommitPrimary the outcome is unknown. The cluster repeats requests,
-//     so an error may follow a success.
+//     so it is possible that an earlier copy of the request has succeeded.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction

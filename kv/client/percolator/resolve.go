@@ -18,20 +18,21 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// resolve handles locks, which a request has met, so that the caller can send the request again. If
-// the request is a write, read points to a zero Read.
+// resolve handles the locks that have blocked a request, so that the caller can send the request
+// again. The argument read describes the request if the request is a read. For a write, *read is
+// the zero value.
 //
-// If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets one timestamp in
-// total. It checks the status once for each group of byTransaction, in the order of the groups. For
-// the transaction of each group:
-//   - If the transaction is decided or has expired, resolve ends the transaction on the locked
-//     keys.
+// If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets exactly one
+// timestamp from the cluster. byTransaction divides the locks into groups. resolve checks the
+// status once for each group, in the order of the groups. For the transaction of each group:
+//   - If the transaction is committed, is rolled back or has expired, resolve commits or rolls back
+//     the locks of the group.
 //   - If the transaction will commit above read.TS (MinCommitTSPushed), resolve adds its start
 //     timestamp to read.Resolved.
 //   - Otherwise the transaction still blocks the request.
 //
-// If any transaction still blocks the request, resolve waits once at the end, with Cluster.Wait and
-// attempt.
+// If any transaction still blocks the request, resolve calls Cluster.Wait once at the end, with the
+// argument attempt.
 //
 // resolve returns the errors of the cluster. If the wait fails, the error wraps two errors: the
 // error of the wait, and the KeyIsLockedError of a lock that still blocks.
@@ -113,12 +114,12 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead returns the status of the transaction that holds locks (statusOf), and whether that
-// transaction is alive. If the transaction is not alive, endDead ends it on the keys of locks
-// (endOther).
+// endDead returns the status of the transaction that owns the given locks (statusOf), and whether
+// that transaction is alive. If the transaction is not alive, endDead commits or rolls back these
+// locks, as the status says (endOther).
 //
-// callerTS is the timestamp of the read that has met the locks, or 0 for a write. now is a recent
-// timestamp, which decides whether a lock has expired.
+// callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
+// now is a recent timestamp, which decides whether a lock has expired.
 //
 // You may assume that locks is not empty, and that all locks are of one transaction and of one
 // kind.
@@ -126,7 +127,7 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 // The transaction is alive in each of these cases:
 //   - The status has a lock.
 //   - The status has the action MinCommitTSPushed.
-//   - The status check fails with TxnNotFoundError. The prewrite of the primary may still arrive,
+//   - The status check fails with TxnNotFoundError. The prewrite of the primary can still arrive,
 //     so endDead doesn't return this error.
 //
 // endDead returns all other errors of the cluster.

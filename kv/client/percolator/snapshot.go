@@ -15,16 +15,17 @@ type Snapshot struct {
 	TS      uint64
 }
 
-// BatchGet returns the values that keys have at the timestamp s.TS. A key without a value is not in
-// the map.
+// BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
+// is not in the map.
 //
-// A key may be locked by a transaction that may still commit at or below s.TS. The value then
+// A key can be locked by a transaction that can still commit at or below s.TS. The value then
 // depends on the outcome of that transaction. BatchGet resolves such locks, and reads the locked
 // keys again, until no lock blocks a key.
 //
 // The errors are:
 //   - KeyIsLockedError if such a transaction is still undecided when ctx ends.
-//   - Any error of the cluster. A Pair.Err that is not a KeyIsLockedError is such an error too.
+//   - Any error of the cluster. A Pair.Err that is not a KeyIsLockedError counts as an error of the
+//     cluster.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

@@ -57,8 +57,8 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 // BatchGet returns the values of keys as this transaction sees them. A key without a value is not
 // in the map.
 //
-// For a key in t.changes, the change gives the answer, even if the change deletes the key. Only the
-// other keys are read from the snapshot.
+// For a key in t.changes, the result comes from that change. If the change is a delete, the key has
+// no value. Only the other keys are read from the snapshot.
 //
 // If t.failed is set, for example to ErrEnded, BatchGet returns t.failed. Other errors come from
 // Snapshot.BatchGet.

@@ -58,8 +58,8 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //	onPair                 to the first pair whose key is > it.key
 //	offHigh, stopped       no move
 //
-// it.forward is on the current pair only if it.reversed is false. Otherwise it.forward may be nil
-// or anywhere. After you move a cursor, call it.land.
+// The cursor it.forward is on the current pair only if it.reversed is false. Otherwise it.forward
+// can be nil, or at any position. After you move a cursor, call it.land.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -81,8 +81,8 @@ func (it *iterator) Next() bool {
 //	onPair                 to the last pair whose key is < it.key
 //	offLow, stopped        no move
 //
-// it.reverse is on the current pair only if it.reversed is true. Otherwise it.reverse may be nil
-// or anywhere. After you move a cursor, call it.land.
+// The cursor it.reverse is on the current pair only if it.reversed is true. Otherwise it.reverse
+// can be nil, or at any position. After you move a cursor, call it.land.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -117,9 +117,9 @@ func (it *iterator) seekGE(key []byte) bool {
 // seekLT moves to the last pair whose encoded key is < min(key, it.upper), and reports whether the
 // range has such a pair. A stopped iterator doesn't move.
 //
-// seekLT is the mirror image of seekGE: it uses it.reverse, and sets it.reversed. There is one
-// difference. The seek of a reverse cursor may stop on a key that equals its argument, and seekLT
-// must not.
+// seekLT works like seekGE, but backwards: seekLT uses the cursor it.reverse, and sets it.reversed
+// to true. There is one more difference. The seek of a reverse cursor can stop on a key that equals
+// the argument of the seek. seekLT must not stay on that key.
 //
 // Example: with the keys b and d, a seek for d ends on b, and a seek for b ends on no pair.
 func (it *iterator) seekLT(key []byte) bool {

@@ -37,7 +37,7 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 }
 
 // Get implements engine.Snapshot. It returns the value of key in cf, as s.txn sees it (s.txn.get).
-// Other goroutines may call Get, Iterator and Close at the same time: see s.mu.
+// Other goroutines can call Get, Iterator and Close at the same time: see s.mu.
 //
 // Errors:
 //   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
@@ -55,10 +55,11 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return s.txn.get(EncodeKey(cf, key))
 }
 
-// Iterator implements engine.Snapshot. It returns an *iterator in which s, cf, lower and upper are
-// set. lower and upper are the encoded bounds of [opts.Lower, opts.Upper): see EncodeRange.
+// Iterator implements engine.Snapshot. It returns an *iterator in which the fields s, cf, lower and
+// upper are set. lower and upper are the encoded bounds of [opts.Lower, opts.Upper): see
+// EncodeRange.
 //
-// Iterator adds the result to s.iters, so that Close can stop it. Other goroutines may call Get,
+// Iterator adds the result to s.iters, so that Close can stop it. Other goroutines can call Get,
 // Iterator and Close at the same time: see s.mu and s.itersMu.
 //
 // Errors:
@@ -88,7 +89,7 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 //  2. s.txn is discarded, and set to nil.
 //  3. The snapshot leaves the engine's gate (s.e.gate.Leave).
 //
-// Other goroutines may call Get, Iterator and Close at the same time: see s.mu.
+// Other goroutines can call Get, Iterator and Close at the same time: see s.mu.
 func (s *snapshot) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// stageBatch adds the operations of b to txn, in the order of b.Ops(). What an operation op does
-// depends on op.Kind:
+// stageBatch adds the operations of b to txn, in the order of b.Ops(). For each operation op,
+// op.Kind says what to do:
 //
 //	engine.OpPut          txn.put sets op.Key of op.CF to op.Value
 //	engine.OpDelete       txn.delete removes op.Key of op.CF

@@ -34,9 +34,10 @@ func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(
 // You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
 //
 // Afterwards:
-//   - r.cache has the cached entries below entries[0].Index, followed by entries. The cached
-//     entries from entries[0].Index on are dropped.
-//   - Slices of the cache that callers hold have not changed (G4).
+//   - r.cache has the cached entries below entries[0].Index, followed by the new entries. The old
+//     cached entries with an index >= entries[0].Index are dropped.
+//   - Callers can still hold slices of the old cache. The elements of these slices must not change
+//     (G4).
 //   - r.cacheBytes and l.cacheBytes equal the size of the cached entries again (cacheCount,
 //     cacheDrop).
 //

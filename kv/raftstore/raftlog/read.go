@@ -27,27 +27,27 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// Entries implements Log. It returns consecutive entries of the region, from lo up to at most hi-1.
-// The result always has entry lo, whatever its size. Further entries follow as long as the total
-// size (sizeOf) is at most maxBytes. If the log doesn't have the range, Entries returns the error
-// of regionWith.
+// Entries implements Log. It returns consecutive entries of the region, with lo <= index < hi. The
+// result always has entry lo, even if that entry is larger than maxBytes. Further entries follow as
+// long as the total size (sizeOf) is at most maxBytes. If the log doesn't have the range, Entries
+// returns the error of regionWith.
 //
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// A healthy cluster needs only the newest entries. So entries in the cache (cacheFrom) cost no read
-// of the engine. If the whole result is in the cache, the result is not copied (limitSize). Older
-// entries come from the engine (entryKey, decodeEntry).
+// A healthy cluster needs only the newest entries. So Entries must not read an entry from the
+// engine if the cache has that entry (cacheFrom). If the whole result is in the cache, the result
+// is not copied (limitSize). Older entries come from the engine (entryKey, decodeEntry).
 //
 // A result must never change later (G4). So Entries never writes to the array of the cache, and an
-// entry from the engine doesn't share bytes that the engine may reuse.
+// entry from the engine must not point to bytes that the engine can reuse.
 //
-// Damage is an error, and never a shorter result:
+// If the log is damaged, Entries returns an error, and never a shorter result:
 //   - If the engine lacks an entry, the error is corruptEntry(..., "is missing").
 //   - If the engine or its iterator fails, Entries returns that error, with the entry's index and
 //     the region in the text.
 //
-// Entries closes all that it opens, also after an error.
+// Entries closes every snapshot and iterator that it opens, also after an error.
 func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r, err := l.regionWith(region, lo, hi)
 	if err != nil {

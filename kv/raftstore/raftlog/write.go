@@ -97,18 +97,18 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend adds the writes for entries to the batch. The new entries replace the region's log
-// from entries[0].Index on.
+// stageAppend adds writes to the batch that store the given entries. These new entries replace all
+// old entries of the region with an index >= entries[0].Index.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //
 // r.staged.Last becomes the position of the last new entry. Once the batch is written, the engine
 // has each new entry under its key, and no entry of the region after the last new one. Otherwise a
-// restart would find entries of a deposed leader (G2).
+// restart would find old entries of an earlier leader (G2).
 //
 // Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
 //
-// stageAppend panics unless this condition holds, because the caller has then broken an invariant:
+// The caller must keep the following condition. If the condition is false, stageAppend panics.
 //
 //	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
 //

@@ -19,20 +19,21 @@ type applier struct {
 	batch *engine.Batch // the current batch, without the applied position yet; nil before the first operation
 }
 
-// apply applies the committed entries in their order (applyEntry), and answers the proposals that
-// each entry decides (entryApplied). If entries is empty, apply does nothing.
+// apply applies the committed entries in their order (applyEntry), and passes the result of each
+// entry to entryApplied, which answers the waiting proposals. If entries is empty, apply does
+// nothing.
 //
 // A crash must neither lose an entry nor repeat an entry (R4). So:
 //   - After each entry, r.applied is the position of that entry, even if the entry changes no data.
-//   - Every batch of data ends with the position of the last entry in the batch. batchFor takes
-//     care of each batch that becomes full. apply must finish the last batch (finishBatch), even if
-//     that batch has no operation.
+//   - The last operation in every batch of data stores the applied position, which is the position
+//     of the batch's last entry. batchFor adds that operation to each batch that becomes full.
+//     apply must finish the last batch (finishBatch), even if that batch has no operation.
 //
 // At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
 // from that field.
 //
-// If applyEntry returns an err, apply returns that error and applies no later entry. The store must
-// then stop.
+// If applyEntry returns err != nil, apply returns that error and applies no later entry. The store
+// must then stop.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil
@@ -52,20 +53,22 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry adds the effect of the entry e to the data. Effect and result must be the same on
-// every replica (R1), so both depend only on the log.
+// applyEntry adds the effect of the entry e to the data. The effect and the result must be the same
+// on every replica (R1), so both must depend only on the log.
 //
 // applyEntry returns two errors. result is the answer for the client that proposed e, and nil means
-// success. err stops the store, because a replica that skipped an entry would differ from the other
-// replicas.
+// success. If err is not nil, the store stops, because a replica that skipped an entry would differ
+// from the other replicas.
 //
 // There are four kinds of entries:
-//   - A configuration change belongs to applyConfChange.
-//   - An entry without data only opens a term (Raft §8), and has no effect.
-//   - A command (command.Decode) that is not a write belongs to applyAdmin.
-//   - A write goes into the batch as a whole (batchFor, engine.Batch.Append), or not at all.
+//   - Pass a configuration change to applyConfChange.
+//   - An entry without data has no effect. A new leader appends such an entry (Raft §8).
+//   - Pass a command (command.Decode) that is not a write to applyAdmin.
+//   - Add all operations of a write to one batch (batchFor, engine.Batch.Append). Never add only
+//     some of them.
 //
-// The region may have changed since a write was proposed. The write has no effect in two cases:
+// The region can change between the proposal of a write and this call. The write has no effect in
+// two cases:
 //  1. The Version in the write's epoch differs from the region's Version. result is an
 //     EpochNotMatchError with the current region. ConfVer doesn't matter: ConfVer is about the
 //     region's stores, not about its keys.

@@ -70,16 +70,18 @@ func (t *ApplyTask) End() { t.ended = true }
 // store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
-// countForTask returns how many entries at the head of r.queue.entries a new task may take now.
+// countForTask returns how many entries at the beginning of r.queue.entries can go into a new task
+// now.
 //
 // A task takes only writes (isWrite), because a write leaves the region as it is. So the result is
-// the number of entries before the first entry that is not a write. Example: for the queue write,
-// write, split, write the result is 2.
+// the number of entries before the first entry that is not a write. Example: for the queue [write,
+// write, split, write] the result is 2.
 //
 // The result is 0 in each of these cases:
-//   - Earlier entries wait in r.queue.task or in r.merge.postponed. Entries are applied in order.
-//   - A merge has frozen the region (r.merge.source). The target may delete this peer's records in
-//     any turn, and a task would write the applied position again.
+//   - r.queue.task or r.merge.postponed is not nil. These fields have earlier entries, which must
+//     be applied first.
+//   - A merge has frozen the region (r.merge.source is not nil). The merge's target can delete this
+//     peer's records in any turn, and a task would write the applied position again.
 func (r *Replica) countForTask() int {
 	if r.queue.task != nil || r.merge.postponed != nil || r.merge.source != nil {
 		return 0
@@ -109,16 +111,16 @@ func (r *Replica) StartApply() *ApplyTask {
 	return r.queue.task
 }
 
-// finishApply takes over the results of r.queue.task. It is the first step of each turn. If the
-// peer has no task, or if the task has not ended yet, nothing changes.
+// finishApply copies the results of the task r.queue.task into the peer. It is the first step of
+// each turn. If the peer has no task, or if the task has not ended yet, nothing changes.
 //
 // Otherwise the entries of the task count as applied, just as if the loop had applied them.
 // Afterwards:
 //   - r.applied is the position of the task's last entry.
 //   - r.inProgress.applied is the index of that entry, so raft will learn the index.
-//   - The proposer of each entry has that entry's result from the task
-//     (proposalQueue.entryApplied).
-//   - The peer has no task.
+//   - For each entry of the task, proposalQueue.entryApplied has been called with the entry's
+//     result. That call answers the proposer.
+//   - r.queue.task is nil.
 func (r *Replica) finishApply(w *Work) {
 	t := r.queue.task
 	if t == nil || !t.ended {

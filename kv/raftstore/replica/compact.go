@@ -67,15 +67,16 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies cmd, the command in the entry at the index own. The command deletes
-// nothing: it only allows a later compaction up to cmd.Index. Below, c is r.compact.
+// applyCompactLog applies the command cmd. The argument own is the index of the entry that contains
+// cmd. The command deletes nothing: it only allows a later compaction up to cmd.Index. Below, c is
+// r.compact.
 //
 // The command has an effect only if both conditions hold:
 //   - c.target < cmd.Index < own.
 //   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
 //
 // Then c.target becomes cmd.Index. c.bytes estimates the size of the entries after c.target, so
-// c.bytes shrinks in proportion. With last as the last index of the log:
+// c.bytes shrinks in proportion. In this formula, last is the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //
@@ -96,18 +97,18 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 }
 
 // tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
-// peer that doesn't lead.
+// peer that is not the leader.
 //
 // On a leader every call begins with [compaction.enterTerm], because a proposal of an earlier term
-// may be lost. The leader then proposes a command.CompactLog for the entry at compactionIndex if
+// can be lost. The leader then proposes a command.CompactLog for the entry at compactionIndex if
 // all these conditions hold:
 //   - The log is too long (logTooLong).
 //   - compactionIndex is not 0.
-//   - No earlier proposal is pending: r.compact.proposed <= r.applied.Index. Until a proposal is
-//     applied, the log looks as long as before.
+//   - No earlier proposal is pending: r.compact.proposed <= r.applied.Index. Without this
+//     condition, the leader would propose again at each tick.
 //
 // r.compact.proposed becomes the index of the new entry. If raft drops the proposal, or if the log
-// can't be read, proposed stays, and a later tick tries again.
+// can't be read, r.compact.proposed doesn't change, and a later tick tries again.
 func (r *Replica) tickCompaction() {
 	c := &r.compact
 	if !r.node.IsLeader() {
@@ -141,22 +142,25 @@ func (r *Replica) logTooLong() bool {
 	return r.applied.Index > r.compact.target+limits.CompactEntries || r.compact.bytes > limits.CompactBytes
 }
 
-// compactionIndex returns the highest index up to which the leader can compact its log so that no
-// member needs a snapshot because of the compaction. The result is at most r.applied.Index.
+// compactionIndex returns the index up to which the leader should compact its log, or 0 for no
+// compaction. The compaction should not delete entries that a member still needs.
 //
-// You may assume that this peer leads. leaderStatus has the last index and the members' progress.
+// You may assume that this peer is the leader. leaderStatus has the last index and the members'
+// progress.
 //
-// A member needs no entry up to max(Match, Snapshot): the member has these entries, or the snapshot
-// on its way covers them. If both values are 0, the leader has not heard from the member in this
-// term, and assumes r.compact.floor. The log doesn't wait for a member that lags too far behind the
-// last index (lagsTooFar).
+// For each member, let m = max(Match, Snapshot). The member needs no entry up to that index: the
+// member has these entries, or will get them in a snapshot. If Match and Snapshot are both 0, the
+// member has not responded in this term. Then let m = r.compact.floor.
 //
-// A compaction costs an entry, so a small compaction isn't worthwhile. Let n be the index from
-// above, and let target be r.compact.target. The result is 0 instead of n if
+// Ignore each member whose m is too far below the last index (lagsTooFar). Let n be the minimum of
+// r.applied.Index and the m of each remaining member.
+//
+// Each compaction adds an entry to the log, so a small compaction is not useful. Let target be
+// r.compact.target. The result is n, except that the result is 0 if
 //
 //	8 * (n - target) < last index - target
 //
-// n may be below target, and the result is then 0 too.
+// It is possible that n < target. The result is then 0 too.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
@@ -200,10 +204,11 @@ func (r *Replica) DataSynced(applied uint64) {
 
 // truncateLog removes the entries that the log no longer needs. It runs in each turn.
 //
-// An entry may go if the leader has allowed its removal, and if its effect is durable in the data
-// store (R6). These are the entries up to and including min(r.compact.target, r.compact.durable).
-// w.Log gets their removal (Batch.Compact), and r.compact.truncated becomes the position of the
-// last removed entry. If these entries are gone already, truncateLog writes nothing.
+// An entry can be removed if the leader has allowed its removal, and if its effect is durable in
+// the data store (R6). These are the entries up to and including min(r.compact.target,
+// r.compact.durable). Add their removal to w.Log (Batch.Compact). r.compact.truncated becomes the
+// position of the last removed entry. If these entries are gone already, truncateLog writes
+// nothing.
 //
 // The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
 // harm.

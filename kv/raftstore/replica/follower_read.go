@@ -24,16 +24,18 @@ type followerReads struct {
 }
 
 // ReplicaRead accepts a read from a client that allows any replica to serve the read. On a leader,
-// ReplicaRead does the same as Read.
+// ReplicaRead does the same as the method Read.
 //
-// Any other peer queues and counts the read as Read does, and stores its current term in
-// followerReads.asFollower. Later answerReads answers the read, with the term 0.
+// Any other peer adds the read to r.reads.queued and counts it in r.reads.count, as Read does. The
+// peer also stores its current term in followerReads.asFollower. Later answerReads answers the
+// read, with the term 0.
 //
 // Such a peer refuses the read in these cases. The first case that fits gives the error:
 //  1. The request fails [Replica.check]: the error of the check.
 //  2. The peer knows no leader: NotLeaderError.
-//  3. Reads of an earlier term are pending: NotLeaderError. The next turn must fail those reads. If
-//     the peer accepted a read now, the turn would take them for reads of this term.
+//  3. Reads of an earlier term are pending: NotLeaderError. The next turn must answer those reads
+//     with an error. A new read would set followerReads.asFollower to the current term, and the old
+//     reads would then look valid.
 //  4. Limits.MaxReads reads are pending: region.BusyError.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
@@ -53,13 +55,14 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether a peer that doesn't lead may still answer its pending reads.
-// The result is true if both conditions hold:
+// servesFollowerReads reports whether a peer that is not the leader is still allowed to answer its
+// pending reads. The result is true if both conditions hold:
 //   - The peer has accepted a follower read in the current term (followerReads.asFollower).
 //   - The peer knows the leader.
 //
-// If the result is false, the next turn fails the pending reads. A new leader doesn't know that it
-// must suspend its lease for these reads.
+// If the result is false, the next turn answers the pending reads with an error. The reason is that
+// a leader must suspend its lease for follower reads, and a new leader doesn't know about these
+// reads.
 func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
@@ -75,14 +78,15 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether a client may have read an entry after index on a follower of
-// this leader. The result is true if both conditions hold:
+// followersMayShow reports whether it is possible that a follower of this leader has shown a client
+// the effect of an entry after the given index. The result is true if both conditions hold:
 //   - A follower has asked this leader for a read index in the current term
-//     (followerReads.asLeader). In other terms no follower serves reads.
+//     (followerReads.asLeader). Without such a request, no follower serves reads in this term.
 //   - Raft's commit index is above index. Followers apply whatever raft has committed.
 //
-// While the result is true for the readers' applied index, the readers have no lease. Otherwise a
-// client could read a new value on a follower, and then an older value on the leader.
+// The caller passes the applied index that readers on the leader see. While the result is true,
+// these readers have no lease. Otherwise a client could read a new value on a follower, and then an
+// older value on the leader.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

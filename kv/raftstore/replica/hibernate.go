@@ -55,15 +55,16 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 // CanHibernate reports whether this peer is a leader that needs no more ticks. The result is true
 // if all these conditions hold:
 //   - Hibernation is on: HibernateTicks is not 0.
-//   - This peer leads, and the region has been idle long enough: r.idle.ticks >= HibernateTicks.
+//   - This peer is the leader, and the region has been idle long enough:
+//     r.idle.ticks >= HibernateTicks.
 //   - This peer has no work left (isSettled).
 //   - The log has not grown since the last tick: the last index is r.idle.last.
 //   - Every other member, voter or learner, is active and has the whole log (raft.Status).
-//     Otherwise ticks must repeat messages.
+//     Otherwise the leader needs ticks to repeat its messages.
 //   - r.followers.down and r.followers.pending are empty. Only ticks take members off these lists.
 //   - No leadership transfer is in progress. Only ticks end a transfer that fails.
-//   - No compaction is both due (logTooLong) and possible (compactionIndex). Only a tick starts a
-//     compaction.
+//   - The leader needs no compaction now: logTooLong is false, or compactionIndex is 0. Only a tick
+//     starts a compaction.
 func (r *Replica) CanHibernate() bool {
 	if r.cfg.HibernateTicks == 0 || r.idle.ticks < r.cfg.HibernateTicks || !r.node.IsLeader() || !r.isSettled() {
 		return false
@@ -123,30 +124,31 @@ func (r *Replica) CanFollow(m *Message) bool {
 		m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether the message m ends the hibernation of this peer. Every message does, with
-// two exceptions:
+// Wakes reports whether the message m ends the hibernation of this peer. The result is true, except
+// in two cases:
 //   - checkMessage refuses m, so m can have no effect.
-//   - This peer leads, m has the current term, and m is a MsgHeartbeatResp or a MsgAppResp without
-//     Reject. Such responses to the leader's last messages always come. If they woke the leader, no
-//     region would stay asleep.
+//   - This peer is the leader, m has the current term, and m is a MsgHeartbeatResp or a MsgAppResp
+//     without Reject. The followers always send such responses to the leader's last messages before
+//     the hibernation. If they woke the leader, no region could hibernate for long.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil
 }
 
-// Wake ends the hibernation of this peer. at is the time at which the store's last tick was due.
-// silent is the number of ticks since this store has heard from the leader's store.
+// Wake ends the hibernation of this peer. The argument at is the time at which the store's last
+// tick was due. The argument silent is the number of ticks since the last message from the leader's
+// store.
 //
 // You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
 //
-// Raft must learn how many ticks have passed (SkipTicks). Let missed be (at - r.tickedAt) /
+// Tell raft how many ticks have passed, with SkipTicks(n). Let missed = (at - r.tickedAt) /
 // Config.TickInterval.
-//   - A leader skips missed ticks. With fewer ticks the leader would trust an old lease.
-//   - Any other peer skips min(silent, missed) ticks. A follower's timeouts run from the last sign
-//     of life of the leader's store.
+//   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
+//   - On any other peer, n = min(silent, missed). A follower's timeouts start at the last message
+//     from the leader's store.
 //
-// Afterwards r.tickedAt is at. r.idle has no ticks and no incarnation, so appends no longer tell
-// the followers to hibernate.
+// Afterwards r.tickedAt = at. In r.idle, the fields ticks and incarnation are 0, so appends no
+// longer tell the followers to hibernate.
 func (r *Replica) Wake(at time.Duration, silent int) {
 	missed := int((at - r.tickedAt) / r.cfg.TickInterval)
 	if !r.node.IsLeader() {

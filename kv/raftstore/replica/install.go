@@ -116,21 +116,22 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot decides about the snapshots in r.install.received, which have arrived since the
-// last turn, and empties that list. taken is the snapshot that raft has accepted, or nil.
+// acceptSnapshot handles the snapshots in r.install.received, which have arrived since the last
+// turn, and empties that list. The argument taken is the snapshot that raft has accepted, or nil.
 // taken.Data is the name of that snapshot's file.
 //
 // The file of every other received snapshot goes to w.Discards.
 //
-// For the taken snapshot, afterwards:
+// If taken is not nil, then afterwards:
 //   - w.Log has the installation (Batch.Install with snapshot.EncodeHeader, after ensureLogExists).
 //     Once w.Log is written, a restart finds the snapshot instead of the old log.
-//   - The proposals that the snapshot decides have their answers (snapshotAccepted).
-//   - The replica has the snapshot's region ([Replica.adopt]), but not yet the data. So raft
-//     applies nothing (PauseApply) until the installation has ended.
+//   - r.proposals.snapshotAccepted has been called with the snapshot's position. That call answers
+//     the waiting proposals whose entries this peer will now never apply.
+//   - The replica has the snapshot's region ([Replica.adopt]), but not yet the data. So raft is
+//     paused (PauseApply), and applies no entries until the installation has ended.
 //   - The installation starts in this turn (startPending, startInstall).
 //
-// acceptSnapshot returns the error of the encoding.
+// acceptSnapshot returns the error of snapshot.EncodeHeader.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	received := r.install.received
 	r.install.received = nil
@@ -171,13 +172,14 @@ func (r *Replica) adopt(in *Install) {
 // acts only if r.install.startPending is set, and then clears startPending. So each snapshot starts
 // once.
 //
-// w.Installs gets a copy of the current snapshot. Install.Records of the copy is a new batch, which
-// makes the data valid when the data is complete. The batch has:
+// Append a copy of r.install.current to w.Installs. In the copy, set Install.Records to a new
+// batch. The store writes that batch after all data of the snapshot, to mark the data as valid. The
+// batch has:
 //   - The record of this peer, with the snapshot's region and configuration (PutRecord).
 //   - The snapshot's position as the applied position (PutApplied).
 //
-// r.install.started grows by one. From now on an engine snapshot may mix old and new data, and
-// readers notice the danger by that counter.
+// r.install.started grows by one. During the installation an engine snapshot can have a mix of old
+// and new data. Readers check that counter to detect this case.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return
@@ -191,14 +193,15 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed tells the peer that the snapshot in file is installed and durable in the data store. If
-// the peer is not installing that file, Installed changes nothing and returns false.
+// Installed tells the peer that the snapshot with the file name file is installed and durable in
+// the data store. If the peer is not installing that file, Installed changes nothing and returns
+// false.
 //
 // Otherwise Installed returns true, and afterwards:
 //   - r.applied is the position of the snapshot.
 //   - r.install.current is nil.
-//   - Raft applies entries again (PauseApply).
-//   - r.install.installed is file, so that the next turn cleans up.
+//   - Raft is no longer paused (PauseApply), and applies entries again.
+//   - r.install.installed = file, so that the next turn cleans up.
 func (r *Replica) Installed(file string) bool {
 	in := r.install.current
 	if in == nil || in.File != file {
@@ -222,17 +225,18 @@ func (r *Replica) clearInstalled(w *Work) {
 	r.install.installed = ""
 }
 
-// resumeInstall continues an installation after a restart. recorded is the install record in the
-// log. If recorded is nil, there is nothing to do.
+// resumeInstall continues an installation after a restart. The argument recorded is the install
+// record that the log has stored. If recorded is nil, there is nothing to do.
 //
 // You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
-// will start paused if a snapshot is current.
+// will start paused if r.install.current is not nil.
 //
-// The record may still exist after its installation has finished. A second installation would then
-// undo later entries. An installation writes the applied position last, so there are two cases:
+// It is possible that the installation has finished, but the record still exists. A second
+// installation would then overwrite the effects of later entries. An installation writes the
+// applied position last, so there are two cases:
 //   - r.applied.Index >= the index of the snapshot. The installation has finished, and only its
 //     cleanup remains: r.install.installed becomes recorded.File.
-//   - Otherwise the installation is unfinished. The snapshot becomes current again
+//   - Otherwise the installation is unfinished. The snapshot becomes r.install.current again
 //     ([Replica.adopt]), and the installation will start from the beginning (startPending).
 //
 // resumeInstall returns the errors of snapshot.DecodeHeader.

@@ -66,14 +66,16 @@ func (r *Replica) MayLag() bool {
 	return r.silence.ticks > r.cfg.Raft.ElectionTicks || r.installing() || r.applied.Index < r.node.LastIndex()
 }
 
-// RemovedFrom reports whether current, another state of this region, proves that this peer was
-// removed. The result is true if both conditions hold:
+// RemovedFrom reports whether the argument current proves that this peer was removed. current
+// describes this peer's region, and can be older or newer than r.region. The result is true if both
+// conditions hold:
 //   - current.Peers doesn't contain this peer.
-//   - current has a higher ConfVer than every state of which the peer is known to be a member. An
-//     older state proves nothing, because the peer may have been added later.
+//   - current.Epoch.ConfVer is higher than r.region.Epoch.ConfVer, and higher than
+//     r.silence.confVer. An older description proves nothing, because the peer was perhaps added
+//     later.
 //
-// The peer knows of such states from r.region and from messages (r.silence.confVer). A peer without
-// data has only the messages.
+// r.silence.confVer comes from the messages to this peer. A peer without data knows no other
+// ConfVer.
 func (r *Replica) RemovedFrom(current region.Region) bool {
 	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(current.Peers, r.peer)

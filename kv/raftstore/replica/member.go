@@ -102,7 +102,7 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 
 // applyConfChange applies the entry e, which changes the members (decodeConfChange). Raft and the
 // region then agree on the members at this index, on every replica. result is the answer for the
-// proposer. err stops the store, and is returned only if e doesn't decode.
+// proposer. err is not nil only if e doesn't decode, and the store then stops.
 //
 // In two cases nothing changes:
 //   - The ConfVer of the change differs from the region's ConfVer: the members have changed since
@@ -111,14 +111,15 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //
 // Otherwise, afterwards:
 //   - a.conf is raft's new configuration.
-//   - a.region has each member exactly once, and its ConfVer has grown by one. The old list of
-//     peers has not changed, because copies of the region share that list.
-//   - The record has a.conf and a.region. The record is in the same batch as the applied position
-//     (batchFor), so a crash can't separate the two.
-//   - A peer that is no longer a member knows of its removal (detectRemoval).
+//   - a.region has each member exactly once, and its ConfVer has grown by one. Build a new slice of
+//     peers. Don't modify the old slice, because copies of the region share that slice.
+//   - The peer's Record on disk has a.conf and a.region. The record is in the same batch as the
+//     applied position (batchFor), so a crash can't separate the two.
+//   - If this peer is no longer a member, it is marked as removed (detectRemoval).
 //
-// Only the first of raft's Changes concerns the region. A second change makes a voter a learner,
-// which stays a peer of the region (joint.go).
+// Raft's ConfChange has a list, Changes. Only Changes[0] changes the peers of a.region. If there is
+// a second change, it turns a voter into a learner, and that learner is still a peer of the region
+// (joint.go).
 //
 // An entry without Changes comes from raft itself, and ends a joint configuration. For such an
 // entry ConfVer is not checked, and a.region stays as it is. The other rules above apply.
@@ -186,8 +187,8 @@ func (r *Replica) tickRemoval() {
 // removalElections is the number of election timeouts for which a removed peer keeps voting.
 const removalElections = 4
 
-// ReadyToDestroy reports whether the store may destroy this peer. The result is true if all these
-// conditions hold:
+// ReadyToDestroy reports whether the store is allowed to destroy this peer. The result is true if
+// all these conditions hold:
 //   - The peer was removed: r.removed is not nil.
 //   - r.removed.ticks > removalElections * ElectionTicks. After so many election timeouts the other
 //     peers no longer need this peer's vote.
@@ -207,18 +208,18 @@ func (r *Replica) Removed() bool { return r.removed != nil }
 // removedReason is the reason given to requests that are pending when the peer is destroyed.
 const removedReason = "the peer was removed from its region"
 
-// Destroy adds the end of this peer to w. Afterwards no caller waits for the peer, and no restart
-// brings the peer back:
-//   - All pending requests have their answers (FailPending with removedReason).
+// Destroy adds to w all the work that deletes this peer. Afterwards no request waits for the peer,
+// and a restart doesn't start the peer again:
+//   - Destroy answers all pending requests with an error (FailPending with removedReason).
 //   - The received snapshots are discarded (discardSnapshots).
 //   - One batch deletes the peer's data ([Replica.deleteRange]), deletes its applied position
 //     (appliedKey in engine.Meta), and makes its record a tombstone.
-//   - Other regions keep their data. A peer that is not Initialized has no data, although its empty
-//     range means all keys.
-//   - The last view in w.Views has only the region, the peer, and Removed.
+//   - Other regions keep their data. So don't delete a range if the peer is not Initialized. Such a
+//     peer has no data, and its empty range would mean all keys.
+//   - Append a View to w.Views in which only Region, Peer and Removed are set.
 //
-// The peer's log stays. Until the batch is durable, a crash may restore the peer, which then needs
-// its log.
+// Don't delete the peer's log. If the store crashes before the batch is durable, the peer starts
+// again and needs its log.
 func (r *Replica) Destroy(w *Work) {
 	r.FailPending(removedReason, w)
 	r.discardSnapshots(w)

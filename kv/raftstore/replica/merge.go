@@ -65,14 +65,14 @@ type merging struct {
 	ended     bool             // the target has taken over this region
 }
 
-// Merge proposes to merge this region into its neighbour target. The command.PrepareMerge has the
-// present epochs of both regions.
+// Merge proposes to merge this region into the neighbouring region target. The command.PrepareMerge
+// has the present epochs of both regions.
 //
-// You may assume that this peer leads.
+// You may assume that this peer is the leader.
 //
-// If Merge returns nil, the request id waits, and gets its answer when the merge has ended on this
-// store. As with a split, readers must have no lease from the proposal on. So r.split is the
-// position of the new entry.
+// If Merge returns nil, the request with this id waits, and gets its answer when the merge has
+// ended on this store. As with a split, readers must have no lease after the proposal. For that
+// purpose, store the position of the new entry in r.split.
 //
 // After an error nothing was proposed, and the client gets the error. The first case that fits
 // gives the error:
@@ -123,21 +123,21 @@ func (r *Replica) allHaveLog() bool {
 	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
 }
 
-// applyPrepareMerge applies the PrepareMerge c in the source. at is the position of the entry. The
-// command freezes the source: its data is final, and no client uses the region. The returned error
-// is the answer for the proposer.
+// applyPrepareMerge applies the PrepareMerge c in the source. The argument at is the position of
+// the entry that contains c. The command freezes the source: its data no longer changes, and the
+// region serves no client. The returned error is the answer for the proposer.
 //
 // If c.Epoch differs from the region's epoch, or if the configuration is joint, nothing changes.
 // The error is then an EpochNotMatchError with a.region.
 //
 // Otherwise, afterwards:
-//   - a.region has the frozenEpoch, and a.merge.source describes the merge. The Record has both, so
-//     the region is still frozen after a restart.
+//   - a.region.Epoch is the result of frozenEpoch, and a.merge.source describes the merge. The
+//     peer's Record on disk has both values, so the region is still frozen after a restart.
 //   - The pending reads have failed with the error of CheckMerging.
 //   - The request for this merge has moved from a.proposals to a.merge.requests, where the request
 //     waits for the outcome.
 //   - The followers learn at once that the entry is committed (BroadcastCommit), because the
-//     target's leader may be on a follower's store.
+//     target's leader can be on a follower's store.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
 	if c.Epoch != a.region.Epoch || len(a.conf.VotersOutgoing) > 0 {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -160,24 +160,24 @@ func (r *Replica) CheckMerging() error {
 }
 
 // applyCommitMerge applies the CommitMerge c in the target. result is the answer for the proposer,
-// and err stops the store.
+// and the store stops if err is not nil.
 //
 // In two cases nothing changes:
 //  1. c.Epoch differs from the target's epoch. result is an EpochNotMatchError with a.region.
 //     Without this rule the source could never know that a rollback is safe.
 //  2. This peer is no longer a member (isMember). result is nil.
 //
-// Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. That
-// peer may never get the PrepareMerge itself, so the target freezes the source ([Replica.freeze]).
-// Afterwards:
+// Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. It
+// is possible that the PrepareMerge never reaches that peer. So applyCommitMerge freezes the source
+// ([Replica.freeze]). Afterwards:
 //   - a.region has the keys of both regions. No data is copied or deleted.
 //   - Its Version is max(the target's Version, the frozen source's Version) + 1. So the merged
 //     region replaces both regions in every cache.
 //   - Its Merged has the target's list, then the source's list, then the source's id. Only the last
 //     maxMerged ids stay. The old lists have not changed, because copies of the regions share them.
-//   - One batch has the target's record, has a tombstone with the source's region, and deletes the
-//     source's applied position (appliedKey). So a restart finds the whole merge, or nothing of the
-//     merge.
+//   - One batch does three things: it writes the target's record, writes a tombstone with the
+//     source's region, and deletes the source's applied position (appliedKey). So a restart finds
+//     the whole merge, or nothing of the merge.
 //   - The source's peer has ended (endMerged).
 //
 // err is the error of freeze, or ErrCorrupt if the two regions fail checkMerge.
@@ -205,17 +205,18 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 }
 
 // readyToMerge reports whether this peer, the source of a merge, has applied all entries up to
-// index-1. index is the index of the source's PrepareMerge. The target calls readyToMerge again and
-// again until the result is true.
+// index-1. The argument index is the index of the source's PrepareMerge. The target calls
+// readyToMerge again and again until the result is true.
 //
 // You may assume that the entries up to index-1 are in this log and are committed: the target's
-// CommitMerge proves both. You may assume nothing about this log's entry at index.
+// CommitMerge proves both. Don't assume that this log has the PrepareMerge: the entry at index can
+// be missing, or can be another entry.
 //
-// The source's leader may be gone. So readyToMerge itself tells raft which entries are committed
-// (CommitTo).
+// It is possible that the source has no leader any more. So readyToMerge itself tells raft which
+// entries are committed (CommitTo).
 //
-// If the peer is not Initialized, or is installing a snapshot, the result is false, and raft must
-// be told nothing.
+// If the peer is not Initialized, or is installing a snapshot, the result is false, and
+// readyToMerge must not call CommitTo.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -275,12 +276,13 @@ func (r *Replica) Ended() bool { return r.merge.ended }
 
 // applyRollbackMerge applies the RollbackMerge c in the source.
 //
-// c.Index and c.Term name the entry of a PrepareMerge. Nothing changes unless the region is frozen
-// and a.merge.source.Prepared is that position. A late rollback must not end the next merge.
+// c.Index and c.Term are the position of the PrepareMerge that c cancels. If the region is not
+// frozen, or if a.merge.source.Prepared is another position, nothing changes. A late rollback must
+// not cancel a newer merge.
 //
 // Otherwise, afterwards:
-//   - The region is no longer frozen, and its Version has grown by one. The record has both
-//     changes, so they survive a restart.
+//   - The region is no longer frozen, and its Version has grown by one. The peer's record on disk
+//     has both changes, so they survive a restart.
 //   - The requests in a.merge.requests have failed with an EpochNotMatchError that names the new
 //     a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {

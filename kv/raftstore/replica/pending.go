@@ -32,13 +32,15 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
 // entryApplied answers the proposals whose outcome is now known (Work.answer), and removes them
-// from the queue. The entry at index with term has just been applied, and err is the result of that
-// entry.
+// from the queue. An entry has just been applied. The arguments are the index, the term and the
+// result (err) of that entry.
 //
 // For a proposal p:
-//   - If p.index == index and p.term == term, the entry is p's own. The answer has err and term.
-//   - If p.term < term, p is lost, whatever its index: terms never fall along a committed log. The
-//     answer is a region.StaleCommandError.
+//   - If p.index == index and p.term == term, the applied entry is the entry of p. Answer p with
+//     the arguments err and term.
+//   - If p.term < term, p is lost: its entry will never be committed. p.index doesn't matter,
+//     because all later entries of the log have at least this term. The answer is a
+//     region.StaleCommandError.
 //   - Otherwise p keeps waiting.
 //
 // Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
@@ -56,12 +58,13 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 	q.queue = q.queue[n:]
 }
 
-// snapshotAccepted answers the proposals that no applied entry will decide, and removes them from
-// the queue. A snapshot has replaced the log up to the position upTo.
+// snapshotAccepted runs when a snapshot has replaced the log up to the position upTo. This peer
+// will never apply the replaced entries. So snapshotAccepted answers the proposals of the cases 1
+// and 2 below, and removes them from the queue.
 //
 // For a proposal p, the first case that fits applies:
-//  1. p.index <= upTo.Index and p.term <= upTo.Term. The snapshot may contain p's entry, but
-//     doesn't tell. The answer is a region.UndeterminedError.
+//  1. p.index <= upTo.Index and p.term <= upTo.Term. The peer can't know whether the snapshot
+//     includes p's entry. The answer is a region.UndeterminedError.
 //  2. p.term < upTo.Term. p's entry can't follow the snapshot's last entry, so p is lost. The
 //     answer is a region.StaleCommandError.
 //  3. Otherwise p keeps waiting.
@@ -119,11 +122,11 @@ func (q *proposalQueue) cancel(id uint64) bool {
 }
 
 // expireCancelled answers cancelled proposals with UndeterminedError, and removes them from the
-// queue. leadTerm is the term in which this peer leads, or 0 if the peer doesn't lead.
+// queue. leadTerm is the term in which this peer is the leader, or 0 if the peer is not the leader.
 //
-// A cancelled proposal p with p.term == leadTerm keeps waiting. Its outcome will be known soon, and
-// the caller may hold latches until then. A later call with another leadTerm must answer p.
-// Proposals that are not cancelled keep waiting too.
+// There is one exception: a cancelled proposal p with p.term == leadTerm keeps waiting. Its outcome
+// will be known soon, and the caller perhaps holds latches until then. A later call with another
+// leadTerm must answer p. Proposals that are not cancelled keep waiting too.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
 // cancelled.

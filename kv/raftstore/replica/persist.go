@@ -8,20 +8,21 @@ import (
 	"tinykv/raft"
 )
 
-// persist adds the Ready rd to w, the work of a turn. w may already hold the work of other peers,
-// and that work must stay.
+// persist adds the Ready rd to w, the work of a turn. w can already contain the work of other
+// peers. Don't remove that work.
 //
-// w.Log gets three things, in this order. The order matters because a large write is split, and a
-// crash may keep only the first part.
-//  1. The snapshot (acceptSnapshot). acceptSnapshot must run even if rd has no snapshot, because
-//     raft may have refused a received one.
+// w.Log gets three things, in this order. The order matters because a large write is split, and
+// after a crash perhaps only the first part is on disk.
+//  1. The snapshot (acceptSnapshot). acceptSnapshot must run even if rd has no snapshot, because it
+//     also discards the received snapshots that raft has refused.
 //  2. The entries (appendEntries).
-//  3. The hard state, if rd has one. The hard state may be the region's first write
+//  3. The hard state, if rd has one. It is possible that the region has no log yet
 //     (ensureLogExists).
 //
-// Every promise of rd must be on disk before the message with that promise leaves. So the immediate
-// messages of rd go to w.Immediate, and the deferred ones go to w.Deferred (buildMessages).
-// w.Durability is engine.Synced if and only if rd or an earlier Ready of the turn needs a sync.
+// A message such as a vote must leave only after the state that it reports is on disk. So the
+// immediate messages of rd go to w.Immediate, and the deferred messages go to w.Deferred
+// (buildMessages). w.Durability is engine.Synced if and only if rd or an earlier Ready of the turn
+// needs a sync.
 //
 // persist returns the error of acceptSnapshot.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {

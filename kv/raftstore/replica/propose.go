@@ -13,17 +13,17 @@ import (
 )
 
 // Propose asks raft to replicate batch as a command.Write. The command carries the region's present
-// epoch, because the region may change before the entry is applied.
+// epoch, because the region can change before the entry is applied.
 //
 // You may assume that the caller doesn't change batch afterwards.
 //
 // There are three outcomes:
 //   - err is not nil. The write never takes effect, and the client gets err. The error comes from
 //     checkWrite or from propose, or is engine.ErrTooLarge if the command can't be encoded.
-//   - done is true. The batch has passed checkWrite and is empty. The write has succeeded without
-//     an entry.
-//   - Otherwise the request id waits for its entry ([Replica.propose]). The Work of a later turn
-//     has the answer.
+//   - The result done is true. The batch has passed checkWrite and is empty. The write has
+//     succeeded without an entry.
+//   - Otherwise the request with this id waits until its entry is applied ([Replica.propose]). The
+//     answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
 		return err == nil, err
@@ -62,16 +62,17 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose makes the request id wait for the entry that the caller has just proposed to raft. The
-// proposal may be of any kind, and err is what raft returned for the proposal.
+// propose makes the request with this id wait for the entry that the caller has just proposed to
+// raft. The proposal can be of any kind, and err is what raft returned for the proposal.
 //
-// You may assume that, if err is nil, this peer leads and the new entry is the last one in its log.
+// You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
+// its log.
 //
 // The result depends on err:
 //   - nil: the request waits in r.proposals with the index and the term of the new entry. The
 //     result is nil.
 //   - An error that wraps raft.ErrProposalDropped: the result is a region.BusyError, because the
-//     client may try again.
+//     client can try again.
 //   - Any other error: the result is err.
 //
 // After an error the request doesn't wait, and the result is the client's answer.

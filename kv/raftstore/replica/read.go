@@ -53,11 +53,11 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 // one new batch in r.reads.requested. The function runs in each turn, and does nothing if no read
 // is queued.
 //
-// The queued reads never join an earlier batch, because the round of that batch may have begun
-// before the reads arrived. The new batch has a number that no earlier batch had, so that no late
-// answer is taken for the answer to the new batch.
+// The queued reads never join an earlier batch, because raft has perhaps chosen the read index of
+// that batch before these reads arrived. The new batch has a number that no earlier batch had, so
+// that a late answer to an earlier batch can't confirm the new batch.
 //
-// If raft returns an error, this peer no longer leads. The reads then stay queued, and
+// If raft returns an error, this peer is no longer the leader. The reads then stay queued, and
 // handleRoleChange refuses them in the next turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
@@ -72,11 +72,13 @@ func (r *Replica) requestReadIndex() {
 	q.queued = nil
 }
 
-// confirmReads handles states, raft's answers to requestReadIndex. Answers may come in any order.
+// confirmReads handles raft's answers to requestReadIndex. Each element of states is one answer.
+// Answers can come in any order.
 //
 // An answer confirms the batch in r.reads.requested whose number is the answer's RequestID. That
-// batch moves to r.reads.confirmed, and must wait there until the answer's Index is applied. An
-// answer without such a batch is ignored: the reads of that batch were refused or cancelled.
+// batch moves to r.reads.confirmed, and gets the answer's Index as its index. The batch waits there
+// until that index is applied. An answer without such a batch is ignored: the reads of that batch
+// were refused or cancelled.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {

@@ -81,10 +81,10 @@ func (t *OutgoingSnapshots) Release() {
 //
 // The result has two parts:
 //   - Metadata has the applied position and the configuration in the engine snapshot (readState).
-//     The metadata must describe exactly the data that will be sent, and the fields of r may be one
-//     turn ahead of the data store.
-//   - Data is the id under which the engine snapshot stays open in cfg.Outgoing
-//     (OutgoingSnapshots.add): 8 bytes, big endian.
+//     Don't take these values from the fields of r, which can be newer than the data store. The
+//     metadata must describe exactly the data that will be sent.
+//   - Data is an id, as 8 bytes in big endian. The engine snapshot stays open, and is stored under
+//     that id in cfg.Outgoing (OutgoingSnapshots.add).
 //
 // The error is raft.ErrSnapshotTemporarilyUnavailable in each of these cases:
 //   - cfg.Outgoing has reached its limit of snapshots.

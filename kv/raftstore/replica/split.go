@@ -38,14 +38,15 @@ type NewRegion struct {
 	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
 }
 
-// Split proposes a command.Split with regions and with the region's present epoch.
+// Split proposes a command.Split with the given regions and with the region's present epoch.
 //
-// You may assume that this peer leads.
+// You may assume that this peer is the leader.
 //
-// If Split returns nil, the request id waits ([Replica.propose]), and gets its answer when this
-// peer applies the split. Other stores may apply the split earlier, and accept writes for the new
-// regions. So readers must have no lease from the proposal until this peer has applied the split.
-// splitPending tells readers so, and needs the position of the new entry in r.split.
+// If Split returns nil, the request with this id waits ([Replica.propose]), and gets its answer
+// when this peer applies the split. Other stores can apply the split earlier, and accept writes for
+// the new regions. So readers must have no lease from the proposal until this peer has applied the
+// split. For that purpose, store the position of the new entry in r.split. splitPending reads that
+// field.
 //
 // After an error nothing was proposed, and the client gets the error:
 //   - ErrBadSplit if the split is impossible (checkSplit), or if the command is too large to
@@ -109,14 +110,14 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	return nil
 }
 
-// SplitRegion returns all regions that exist after old is split, in the order of their keys.
-// regions describes the new ones.
+// SplitRegion splits the region old, and returns all resulting regions in the order of their keys.
+// The argument regions describes the new regions.
 //
 // You may assume that the split passes checkSplit.
 //
 // In the result:
-//   - The first region is old with the first part of the range. Apart from the range and the epoch,
-//     its fields stay.
+//   - The first region is a copy of the region old, with the first part of the range. Only its
+//     range and its epoch change.
 //   - Each key of the old range is in exactly one region.
 //   - Peer n of a new region has the id PeerIDs[n], and is on the store of old.Peers[n].
 //   - All regions have the same epoch: the old ConfVer, and Version = old Version + len(regions).
@@ -125,7 +126,8 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 // Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
 // with Version 6.
 //
-// SplitRegion changes none of its arguments. Copies of old share the list old.Peers.
+// SplitRegion changes none of its arguments. In particular it must not modify the slice old.Peers,
+// which other copies of the region share.
 func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region {
 	all := make([]region.Region, 0, 1+len(regions))
 	remaining := old
@@ -152,24 +154,25 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //
 // Otherwise, afterwards:
 //   - a.region is what remains of the region. The next entry applies to that smaller region.
-//   - One batch (batchFor, with room for everything) has the record of this store's peer of each
-//     region (PutRecord). The same batch has InitialPosition as the applied position of each new
-//     region (PutApplied). So a restart finds all regions, or only the old region. No data moves.
-//   - Each new peer has the role that the old region's peer on the same store has in a.conf. This
-//     holds for a joint configuration too.
+//   - One batch has the records (PutRecord) of this store's peers of all resulting regions. Ask
+//     batchFor for a batch with enough room for all writes of the split. The same batch has
+//     InitialPosition as the applied position of each new region (PutApplied). So a restart finds
+//     all regions, or only the old region. No data moves.
+//   - Each new peer has the same role (voter or learner) as the old region's peer on the same
+//     store. a.conf has the old roles. If a.conf is joint, the new configurations are joint too.
 //   - a.w.Created has this store's new peers, so that the store runs them. Campaign is set if this
-//     peer leads the old region.
+//     peer is the leader of the old region.
 //   - The followers learn at once that the split is committed (BroadcastCommit), because the new
 //     peers need a quorum for their campaigns.
-//   - The pending reads (a.reads) have failed with an EpochNotMatchError, because their keys may be
-//     in a new region.
+//   - The pending reads (a.reads) have failed with an EpochNotMatchError, because their keys are
+//     perhaps in a new region now.
 //
 // Each EpochNotMatchError names only a.region. The store adds the neighbours.
 //
-// A removed peer must not come back. So this store gets no peer of a new region in each of these
-// cases:
+// A removed peer must not be created again. So this store gets no peer of a new region in each of
+// these cases:
 //   - a.peer is not among the peers of the old region.
-//   - The new peer is superseded (Config.Superseded).
+//   - Config.Superseded reports true for the new peer.
 //
 // For such a new region, the batch deletes the data ([Replica.deleteRange]) and doesn't touch the
 // record.

@@ -11,15 +11,15 @@ import (
 )
 
 // publish tells readers the present view of this peer ([Replica.view]) at the end of a turn.
-//   - The present view becomes r.next. r.published stays: only Done changes r.published.
+//   - Store the present view in r.next. Don't change r.published: only Done changes that field.
 //   - The view is added to w.Views only if readers would see a difference from r.published
 //     (sameView).
 //   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
 //     the lease is also revoked (RevokeLease).
 //
-// A new view alone would come too late for a shorter lease. w.Views is published after the messages
-// of the turn, and a message may let another peer lead. A revocation is published before the
-// messages.
+// The revocation is necessary because of the order in a turn: first the revocations are published,
+// then the messages leave, and then w.Views is published. A message can make another peer the
+// leader, so the old lease must end before the messages leave.
 func (r *Replica) publish(w *Work) {
 	r.next = r.view()
 	if r.next.LeaseUntil < r.published.LeaseUntil {
@@ -65,17 +65,17 @@ func (r *Replica) view() View {
 	}
 }
 
-// leaseUntil returns the time until which readers may use the data store without asking this peer.
-// No other peer can lead before this time:
+// leaseUntil returns the time until which readers are allowed to use the data store without asking
+// this peer. No other peer can become the leader before this time:
 //
 //	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
 //
-// r.tickedAt is the time at which the last tick was due. The peer may have processed that tick
-// late, but the promise of the quorum began on time.
+// r.tickedAt is the time at which the last tick was due. Don't use the present time instead. If the
+// peer has processed that tick late, the lease would then be too long.
 //
-// In each of these cases readers must ask, and the result is 0:
+// In each of these cases there is no lease, and the result is 0:
 //   - Raft has no lease: LeaseTicks returns 0.
-//   - The peer has applied no entry of its current term. The data store may then lack writes that
+//   - The peer has applied no entry of its current term. The data store could then lack writes that
 //     earlier leaders have acknowledged.
 //   - The peer was removed.
 func (r *Replica) leaseUntil() time.Duration {

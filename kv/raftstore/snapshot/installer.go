@@ -55,7 +55,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //     families.
 //   - Each batch has as many pairs as fit into in.limit (engine.OpOverhead). No batch is empty: a
 //     pair that is larger than the limit must be installed too.
-//   - The pairs of a chunk (openPairs) that don't fit into the batch wait in in.rest.
+//   - The file consists of chunks of pairs (openPairs). If only some pairs of a chunk fit into the
+//     batch, keep the other pairs in the field in.rest for the next batch.
 //   - The last batch ends with in.records, even if the batch then exceeds the limit. The records
 //     make the data valid, so they come only after the whole file is verified (Installer.begin,
 //     Installer.read).

@@ -85,8 +85,9 @@ func (s *Source) first() (Chunk, error) {
 // number of these pairs.
 //
 // The pairs come from the column family snapshotCFs[s.family], in the order of their keys, from
-// s.next up to the end of the region's range. The first pair is always taken, whatever its size.
-// Each further pair is taken as long as the chunk, with its checksum, still fits:
+// s.next up to the end of the region's range. The first pair is always taken, even if it is too
+// large for a chunk. Each further pair is taken as long as the chunk, with its checksum, still
+// fits:
 //
 //	len(s.chunk) + pairBytes(key, value) + sumBytes <= s.chunkBytes
 //
@@ -97,8 +98,8 @@ func (s *Source) first() (Chunk, error) {
 //
 // When fillChunk returns, no iterator is open, and s.next shares no memory with an iterator.
 //
-// fillChunk returns the errors of the engine, including Iterator.Err. An iterator that has failed
-// looks like an iterator that has reached its end.
+// fillChunk returns the errors of the engine, including Iterator.Err. Check Err when the iterator
+// has no more pairs, because a failed iterator has no more pairs either.
 func (s *Source) fillChunk() (count int, err error) {
 	keys := s.header.Region.Range
 	it, err := s.snap.Iterator(snapshotCFs[s.family], engine.IterOptions{Lower: s.next, Upper: keys.End})

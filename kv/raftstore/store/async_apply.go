@@ -44,9 +44,10 @@ func (s *Store) takeWaiting() []*peer {
 // startApply adds an Apply effect for s.applying.job to list, the effects of a turn, and returns
 // the new list.
 //
-// The job gets one task (Replica.StartApply) from each waiting peer (takeWaiting) that still has a
-// task to give. These peers become s.applying.running. If no peer has a task, list stays unchanged.
-// If a job is already running, list stays unchanged and the peers keep waiting.
+// Call Replica.StartApply for each waiting peer (takeWaiting). If the peer returns a task, add that
+// task to the job. s.applying.running becomes the list of the peers that returned a task. If no
+// peer has a task, list stays unchanged. If a job is already running, list stays unchanged and the
+// peers keep waiting.
 //
 // The driver carries out the effects in their order, so the place of Apply in list matters:
 //   - If list has a WriteData, Apply comes after every WriteData. These writes have earlier entries
@@ -73,12 +74,12 @@ func (s *Store) startApply(list []Effect) []Effect {
 	return slices.Insert(list, 0, Effect(Apply{&q.job}))
 }
 
-// applied handles the end of the running job. No work may be left to wait for the next tick.
-// Afterwards:
+// applied handles the end of the running job. All work that has waited for the job must continue
+// now, and not only at the next tick. Afterwards:
 //   - Each task of the job has ended (ApplyTask.End), and its peer is queued for a turn (enqueue).
 //   - No job is running, and s.applying.job has no tasks.
-//   - The store has received each delayed snapshot of s.applying.snapshots exactly once, in their
-//     order (receiveSnapshot).
+//   - Each delayed snapshot in s.applying.snapshots has been passed to receiveSnapshot exactly
+//     once, in the order of that list.
 func (s *Store) applied() {
 	q := &s.applying
 	for i, p := range q.running {
@@ -107,8 +108,8 @@ func (s *Store) dropDelayedSnapshot(regionID uint64) {
 // to s.applying.snapshots, and the result is true. Otherwise nothing changes, and the result is
 // false.
 //
-// It doesn't matter which regions the job has. A snapshot also deletes the regions that were merged
-// into the snapshot's region.
+// The snapshot must wait even if the job has no task for the snapshot's region. The reason is that
+// a snapshot also deletes other regions: the regions that were merged into the snapshot's region.
 func (s *Store) delaySnapshot(e *SnapshotReceived) bool {
 	q := &s.applying
 	if len(q.running) == 0 {

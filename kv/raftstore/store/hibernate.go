@@ -115,15 +115,15 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom handles msg as a sign of life of the store msg.From.StoreID. That store's count of
-// silent ticks becomes 0 ([Store.remote]).
+// heardFrom records that the store msg.From.StoreID is alive, because that store has sent msg. In
+// the record of that store ([Store.remote]), the field silent becomes 0.
 //
 // If msg.Incarnation differs from the known incarnation of that store, the store has restarted and
-// has lost its leaders. Then the peers that hibernate with that store as their leaderStore wake up
+// its peers are no longer leaders. Then wake each hibernating peer whose leaderStore is that store
 // ([Store.wake]). No other peer wakes up.
 //
-// The known incarnation comes from the last append. heardFrom need not change the known
-// incarnation.
+// Other code stores the known incarnation when an append arrives, so heardFrom doesn't have to
+// update that value.
 func (s *Store) heardFrom(msg *replica.Message) {
 	n := s.remote(msg.From.StoreID)
 	if n.leaders > 0 && n.incarnation != msg.Incarnation {
@@ -132,19 +132,23 @@ func (s *Store) heardFrom(msg *replica.Message) {
 	n.silent = 0
 }
 
-// tickRemotes replaces the heartbeats and the election timeouts of the regions that hibernate.
+// tickRemotes sends heartbeats to other stores, and detects stores that have become silent.
+// Hibernating regions need both, because they have no heartbeats and no election timeouts of their
+// own.
 //
 // tickRemotes runs in every turn, but counts only one tick for each value of s.nextTick.
-// s.remotesAt has the value that was counted last. So several late ticks count as one: this store
-// was paused, and heartbeats may be waiting in its queue.
+// s.remotesAt has the value that was counted last. So after a pause of this store, all missed ticks
+// count as one tick. The other stores are perhaps alive, and their heartbeats still wait in this
+// store's queue.
 //
 // Each counted tick does two things:
-//   - s.heartbeatElapsed grows, even if no region hibernates. Once in StoreHeartbeatTicks ticks,
-//     each remote store with followers > 0 gets one message in w.Immediate. The message is a
-//     raft.MsgHeartbeat with this store's incarnation and without a region. Its From and To have
-//     only a StoreID.
-//   - For each remote store with leaders > 0, silent grows by one. If silent >= ElectionTicks, that
-//     store may be dead, and the peers that follow its leaders wake up.
+//   - s.heartbeatElapsed grows by one, even if no region hibernates. When it reaches
+//     StoreHeartbeatTicks, it becomes 0, and each remote store with followers > 0 gets one message
+//     in w.Immediate. The message is a raft.MsgHeartbeat with this store's incarnation and without
+//     a region. Its From and To have only a StoreID.
+//   - For each remote store with leaders > 0, the field silent grows by one. If
+//     silent >= ElectionTicks, that store is perhaps dead. Then wake each hibernating peer whose
+//     leader is on that store.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

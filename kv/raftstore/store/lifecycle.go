@@ -17,24 +17,24 @@ import (
 )
 
 // targetPeer returns the peer that handles msg, and creates the peer if necessary (replica.New,
-// [Store.add]). targetPeer never brings back a removed peer, because that peer could vote a second
-// time in a term.
+// [Store.add]). targetPeer never creates a removed peer again, because that peer could vote a
+// second time in a term.
 //
-// msg must pass checkAddress first.
+// First check msg with checkAddress.
 //
-// If the region has a peer on this store, targetPeer returns that peer, which checks the receiver's
-// id by itself. The exception is a message that proves that the peer was replaced. All these
-// conditions hold for such a message:
+// If the region has a peer on this store, targetPeer returns that peer, even if msg is for another
+// peer id. The peer checks the id later. There is one exception: msg proves that a newer peer has
+// replaced the old peer. That is the case if all these conditions hold:
 //   - msg can create a peer (isInitialMessage).
 //   - The id of msg's receiver is higher than the id of the old peer.
-//   - The old peer knows of its removal, or has a lower ConfVer than msg.
+//   - The old peer is marked as removed, or has a lower ConfVer than msg.
 //
-// Then the old peer must go (removeStale), and msg is refused as StalePeer.
+// Then targetPeer removes the old peer (removeStale), and refuses msg with the reason StalePeer.
 //
 // If the region has no peer on this store, the first case that fits applies:
 //  1. The store still has the log of a destroyed peer (slot.occupied), or the receiver was removed
-//     (slot.removed). msg is refused as StalePeer.
-//  2. msg can't create a peer. msg is refused as UnknownRegion.
+//     (slot.removed). targetPeer refuses msg with the reason StalePeer.
+//  2. msg can't create a peer. targetPeer refuses msg with the reason UnknownRegion.
 //  3. Otherwise targetPeer creates the peer, if the store has room (checkRoom).
 //
 // An error is a [refusal], or comes from checkAddress, from checkRoom or from the log. The sender
@@ -158,11 +158,11 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs removes the logs of the destroyed peers whose tombstones are durable, because no restart
-// needs these logs again. Every turn calls gcLogs.
+// gcLogs removes the logs of the peers whose slots are in the state tombstone. Such a peer is
+// destroyed, and its tombstone is durable, so no restart needs its log. Every turn calls gcLogs.
 //
-// The removal of each such log is added to w.Log, and the peer's slot is in the state logRemoved
-// afterwards. state.go describes the states of a slot.
+// For each such slot, add the removal of the region's log to w.Log, and move the slot to the state
+// logRemoved. state.go describes the states of a slot.
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)

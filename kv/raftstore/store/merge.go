@@ -68,13 +68,13 @@ func (s *Store) advanceMerges() {
 //
 // The first case that fits applies:
 //  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. The target
-//     commits the merge (Replica.CommitMerge). The target's peer may hibernate ([Store.wake]), and
-//     needs a turn for its proposal (enqueueReady).
+//     commits the merge (Replica.CommitMerge). Wake the target's peer first ([Store.wake]), because
+//     it is perhaps hibernating. Afterwards queue that peer for a turn (enqueueReady).
 //  2. The target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain the
 //     source. The merge can never be committed, so p rolls the merge back (Replica.RollbackMerge).
-//  3. The target has no peer on this store, and is not known to have a newer epoch than
-//     m.TargetEpoch. Only another store can decide, so the source's leader must move
-//     (Replica.PassLeadership).
+//  3. The target has no peer on this store, and the target's last known epoch is not newer than
+//     m.TargetEpoch. Only another store can decide, so p gives its leadership to a peer on another
+//     store (Replica.PassLeadership).
 //  4. Otherwise nothing happens.
 //
 // You may assume that CommitMerge, RollbackMerge and PassLeadership do nothing on a follower, and

@@ -75,27 +75,28 @@ func (s *Store) addCreated(w *replica.Work) error {
 	return nil
 }
 
-// createLog makes sure that the region regionID has a log once w.Log is written. A split of this
-// turn has created the region. The region's peer must keep every promise that it has made on this
-// store.
+// createLog makes sure that the region with the id regionID has a log after w.Log is written. A
+// split of this turn has created the region. It is possible that the region's peer already exists
+// on this store. Then the peer must not lose its term, its vote or its entries.
 //
 // createLog returns the peer's term, or 0 if the peer has no term. Errors come from the log
 // (Config.Log).
 //
 // There are three cases:
 //  1. The store doesn't know the region. The region gets a new log.
-//  2. A message has created a peer without data, so the region's log has a zero Last. The region
-//     gets a new log, which keeps the term and the vote of that peer. If the peer is running
-//     ([Store.peer]), its term and vote may not be on disk yet (Replica.HardState).
-//  3. The region's log has a Last that is not zero. A crash has lost the region's record, and the
-//     split is applied again. Other peers rely on the whole log, so the log stays as it is.
+//  2. A message has created a peer without data, so Last in the state of the region's log is zero.
+//     The region gets a new log, which keeps the term and the vote of that peer. If the peer is
+//     running ([Store.peer]), take the term and the vote from Replica.HardState, because the values
+//     on disk can be older.
+//  3. Last in the state of the region's log is not zero. A crash has lost the region's record, and
+//     the split is applied again. Other peers rely on the whole log, so the log stays as it is.
 //
 // A new log starts at replica.InitialPosition, and that position is committed. The write of a new
 // log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a
 // log.
 //
-// The split itself gives the peer no term. A peer with a term might have promised a lease, and so
-// could not campaign at once.
+// In case 1 the term of the new log is 0. A peer that starts with a term can't campaign at once,
+// because it must wait until a lease of an earlier leader has ended.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -128,8 +129,9 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts the peer of c, a region that the last turn has created. The peer starts as after a
-// restart (replica.Open with s.shared, [Store.add]), at replica.InitialPosition.
+// runPeer starts the peer of c, a region that the last turn has created. The peer starts in the
+// same way as after a restart (replica.Open with s.shared, [Store.add]), at
+// replica.InitialPosition.
 //
 // You may assume that the region's record and log are written.
 //
@@ -137,7 +139,7 @@ func (s *Store) runCreated() {
 // passed:
 //   - The peer campaigns if c.Campaign is set.
 //   - The peer handles the requests that keepEarlyVote has kept for its region (Replica.Step).
-//     These requests leave s.earlyVotes. An error of Step goes to countRefusal.
+//     Remove these requests from s.earlyVotes. Pass an error of Step to countRefusal.
 //
 // runPeer returns the errors of replica.Open.
 func (s *Store) runPeer(c *replica.NewRegion) error {

@@ -32,16 +32,18 @@ func (s *Store) requestDataSync(p *peer) {
 
 // startDataSync begins a sync of the data store if both conditions hold:
 //   - No sync is running.
-//   - Peers wait in s.syncing.waiting, or the store itself needs a sync (changesNeedSync).
+//   - s.syncing.waiting is not empty, or the store itself needs a sync (changesNeedSync).
 //
 // Otherwise startDataSync returns list unchanged.
 //
-// To begin a sync means to append a SyncData effect with the next token to list, and to count the
-// sync in stats.DataSyncs. The sync is running from then on.
+// To begin a sync, increase s.syncing.token by one, and append a SyncData effect with that token to
+// list. Set s.syncing.running, and count the sync in stats.DataSyncs.
 //
-// One sync serves all waiting peers, which move to s.syncing.covered. You may assume that the sync
-// follows the data writes of this turn. So the sync covers what each peer has applied now
-// (NeedsDataSync). The sync doesn't cover what a peer applies while the sync runs.
+// One sync serves all waiting peers. Move them from s.syncing.waiting to s.syncing.covered. Store
+// each peer with its present applied index, which NeedsDataSync returns. Entries that a peer
+// applies later are not part of this sync.
+//
+// You may assume that the sync runs after the data writes of this turn.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {
@@ -67,10 +69,11 @@ func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.tok
 // dataSynced handles the end of the sync with this token. If token is not the token of the running
 // sync, nothing changes.
 //
-// Afterwards no sync is running, and s.syncing.covered is empty. Each peer that was covered:
-//   - has learned the applied index that the sync covered (Replica.DataSynced);
-//   - is queued for a turn, in which it can truncate its log ([Store.enqueue]);
-//   - may wait for another sync: its syncWanted is false.
+// Afterwards no sync is running, and s.syncing.covered is empty. For each peer that was in
+// s.syncing.covered:
+//   - Call Replica.DataSynced with the applied index that startDataSync has stored with the peer.
+//   - Queue the peer for a turn ([Store.enqueue]), so that the peer can truncate its log.
+//   - Set the peer's syncWanted to false, so that the peer can ask for another sync.
 func (s *Store) dataSynced(token uint64) {
 	q := &s.syncing
 	if token != q.token {

@@ -11,10 +11,10 @@ import (
 // NextTick returns the time, on the clock of Handle and Turn, by which the driver must call Handle or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives every awake peer the ticks that are due at the time now. Ticks are due at s.nextTick,
-// s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on. A peer gets each tick with the
-// time at which the tick was due, oldest first. Afterwards s.nextTick is the first due time after
-// now, and the awake peers are queued.
+// tick gives every awake peer all ticks with a due time <= now, where now is the present time.
+// Ticks are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on. A
+// peer gets each tick with the time at which the tick was due, oldest first. Afterwards s.nextTick
+// is the first due time > now, and the awake peers are queued for a turn.
 //
 // After a long pause the peers get only the last maxTicks ticks. Every lease and every timeout ends
 // within maxTicks ticks.

@@ -71,8 +71,8 @@ func (s *Store) Done(now time.Duration) {
 // You may assume that the driver has carried out all effects of the turn.
 //
 // Afterwards:
-//   - Every peer in s.turn.processed knows that its work is done (Replica.Done). A peer that then
-//     has more work (HasReady) is queued again.
+//   - Replica.Done has been called for every peer in s.turn.processed. A peer that has more work
+//     after that call (HasReady) is queued again.
 //   - s.turn.processed and s.turn.work are empty for the next turn.
 //   - The store has forgotten the destroyed peers whose logs are removed (forgetDestroyed).
 func (s *Store) finishTurn() {
@@ -213,12 +213,12 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 }
 
 // effects turns w, the work of all regions, into a list of effects. The driver carries out one
-// effect after the other, and the store may crash between any two. So the order matters. The
-// effects have the order of the fields of replica.Work, whose comments give the reasons.
+// effect after the other, and the store can crash between any two effects. So the order matters.
+// The effects have the order of the fields of replica.Work, whose comments give the reasons.
 //
 // Each kind of work has its effect:
 //   - A list of views becomes one Publish.
-//   - A list of messages becomes what [Store.send] makes of the list.
+//   - A list of messages is passed to [Store.send], which adds the effects for these messages.
 //   - w.Log becomes one WriteLog with w.Durability. countLogWrite counts the write.
 //   - Each batch of w.Data becomes one WriteData. stats.DataWrites counts each write.
 //   - The answers become one Answer.

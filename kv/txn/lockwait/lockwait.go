@@ -58,20 +58,22 @@ func New() *Queue {
 //
 // You may assume that no request in the queue has w.ID, and that w.LockedBy != w.StartTS.
 //
-// From now on w.LockedBy is the holder of w.Key, even if Add returns an error. If the key was
-// reserved for another transaction than w.LockedBy, the reservation ends. If the key was reserved
-// for w.LockedBy, the reservation stays. You may assume that w's transaction is then younger than
-// w.LockedBy, because an older transaction would not wait.
+// The holder of a key is the transaction for which the key's requests wait. Add makes w.LockedBy
+// the holder of w.Key, even if Add returns an error.
 //
-// The holder may itself wait for w's transaction, directly or through other transactions. Then none
-// of these transactions could ever go on. In that case Add doesn't add w, and returns a
-// DeadlockError with one such cycle.
+// It is possible that Released has reserved the key. If the key is reserved for a transaction other
+// than w.LockedBy, the reservation ends. If the key is reserved for w.LockedBy, the reservation
+// stays. You may assume that w.StartTS > w.LockedBy in that case.
 //
-// Example: transaction 10 waits for 20, and 20 waits for 30. A request of 30 that is locked by 10
-// gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
+// It is possible that the holder itself waits for w's transaction, directly or through other
+// transactions. Then none of these transactions could ever continue. In that case Add doesn't add
+// w, and returns a DeadlockError with one such cycle.
 //
-// The search for the cycle must visit no transaction twice. A change of a holder can close a cycle
-// that Add has never seen, and the search must not run around such a cycle forever.
+// Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
+// 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
+//
+// The search for the cycle must not visit a transaction twice. When the holder of a key changes, a
+// cycle can form without a call of Add. The search must end even if the queue has such a cycle.
 func (q *Queue) Add(w Wait) error {
 	l := q.keys[string(w.Key)]
 	if l != nil && l.holder != w.LockedBy {
@@ -111,9 +113,9 @@ func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	return nil
 }
 
-// Locked tells the queue that the transaction startTS has locked key. That transaction is the key's
-// holder now, even if the key was reserved for another transaction. The key is no longer reserved.
-// If no request waits for key, nothing changes.
+// Locked tells the queue that the transaction that began at startTS has locked key. That
+// transaction is the key's holder now, even if the key was reserved for another transaction. The
+// key is no longer reserved. If no request waits for key, nothing changes.
 func (q *Queue) Locked(key []byte, startTS uint64) {
 	if l := q.keys[string(key)]; l != nil {
 		l.holder, l.free = startTS, false
@@ -138,7 +140,7 @@ func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
 }
 
 // Reserved returns the start timestamp of the transaction for which key is reserved, or 0 if key is
-// not reserved. The caller uses the result to keep younger transactions from taking the key.
+// not reserved. The caller uses the result to prevent younger transactions from locking the key.
 func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	if l := q.keys[string(key)]; l != nil && l.free {
 		return l.holder
@@ -146,11 +148,13 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 	return 0
 }
 
-// Remove takes the request id out of the queue. An unknown id changes nothing.
+// Remove removes the request with this id from the queue. An unknown id changes nothing.
 //
-// Released may have chosen this very request, and the key may still be reserved for the request.
-// Then no other event would wake the remaining requests for the key. So Remove passes the key on as
-// Released does, and returns the same result. In all other cases ok is false.
+// If Released chose this request and the key is still reserved for it, choose the next request for
+// the key, as Released does. Return what Released would return. Without this step, nothing would
+// wake the remaining requests.
+//
+// In all other cases ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	w, ok := q.requests[id]
 	if !ok {

@@ -49,9 +49,9 @@ func (k Key) User() ([]byte, error) {
 // timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
-// appendAt appends the stored key of k's version at ts to b, and returns the result. The top of
-// this file draws the format. Stored keys sort so that a seek to the result finds k's newest
-// version at or below ts.
+// appendAt builds the stored key for the version of k with the timestamp ts. It appends that stored
+// key to b, and returns the result. The top of this file shows the format. Stored keys sort so that
+// a seek to the result finds the newest version of k with a timestamp <= ts.
 //
 // Example: for ts 1, appendAt appends k and then the bytes FF FF FF FF FF FF FF FE.
 func (k Key) appendAt(b []byte, ts uint64) []byte {
@@ -59,7 +59,8 @@ func (k Key) appendAt(b []byte, ts uint64) []byte {
 }
 
 // splitVersion is the reverse of Key.At: it splits a stored key into the key k and the timestamp
-// ts. k is a part of stored, not a copy. splitVersion doesn't check the encoding of k.
+// ts. k shares its bytes with the argument, and is not a copy. splitVersion doesn't check the
+// encoding of k.
 //
 // The error is engine.ErrCorrupt if len(stored) <= 8, the size of a timestamp.
 func splitVersion(stored []byte) (k Key, ts uint64, err error) {

@@ -27,14 +27,15 @@ func (r *Reader) Close() {
 	}
 }
 
-// Get returns the value that key has at the timestamp ts. The newest put or delete with CommitTS <=
-// ts decides. If that record is a delete, or if there is no such record, found is false. Get
-// ignores locks.
+// Get returns the value that key has at the timestamp ts. The newest put or delete with
+// CommitTS <= ts decides. If that record is a delete, or if there is no such record, found is
+// false. Get ignores locks.
 //
 // Example: key has a put of "x" at 10 and a delete at 20. Get finds "x" for 10 <= ts < 20, and
 // nothing for any other ts.
 //
-// An empty value is found too, and is not nil. The value belongs to the caller.
+// For an empty value, found is true, and the returned slice is empty but not nil. The value belongs
+// to the caller.
 //
 // Get returns engine.ErrCorrupt for damaged records, and any error of the snapshot.
 func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
@@ -46,7 +47,7 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 	return value, err == nil, err
 }
 
-// Newest returns the newest write record of key with CommitTS <= ts (decodeVersion). The record may
+// Newest returns the newest write record of key with CommitTS <= ts (decodeVersion). The record can
 // be of any kind, even a rollback. If key has no such record, found is false.
 //
 // The cost must not depend on the number of versions. All reads share one iterator: see
@@ -68,9 +69,9 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 // Change returns the newest put or delete of key with CommitTS <= ts. If key has no such record,
 // found is false.
 //
-// Records of locks and rollbacks don't count, and a key that many transactions want has thousands
-// of them. [Version.before] says where the search can go on after such a record. Change must not
-// visit the records in between.
+// Change skips records of the kinds lock and rollback. A key that many transactions use can have
+// thousands of such records. So don't visit them one by one: for such a record, [Version.before]
+// says where the search continues.
 //
 // Change returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
@@ -150,16 +151,17 @@ const (
 )
 
 // Outcome returns how the transaction that began at startTS has ended on key:
-//   - RolledBack if key has a rollback record at startTS. Another transaction may have committed at
-//     startTS, and then both share one record (Write.OverlappedRollback).
-//   - Committed and the record's commit timestamp, if key has any other write record with this
-//     StartTS.
-//   - Unknown otherwise. Outcome looks only at write records, so the transaction may still have a
+//   - RolledBack if key has a rollback record at startTS. If another transaction has committed at
+//     startTS, the rollback is only a flag in the record of that commit (Write.OverlappedRollback).
+//     That flag counts as a rollback record too.
+//   - Committed and the record's commit timestamp, if key has a write record with
+//     StartTS == startTS that is not a rollback.
+//   - Unknown otherwise. Outcome looks only at write records, so the transaction can still have a
 //     lock on key.
 //
-// Most transactions end soon after they begin, but a client may ask much later. So the iterator may
-// visit only the records from startTS up to the transaction's own record. Older and newer records
-// must cost no moves of the iterator.
+// Most transactions end soon after they begin, but a client can ask much later. So the iterator
+// must visit only the records between startTS and the transaction's own record. It must not step
+// through older or newer records.
 //
 // Outcome returns engine.ErrCorrupt for a record that doesn't decode, and any error of the
 // snapshot.

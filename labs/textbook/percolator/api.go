@@ -4,42 +4,67 @@ package percolator
 
 import "errors"
 
-// Transaction is a transaction under snapshot isolation. Keys and values are UTF-8 text, which may contain any character. A key is
-// never empty; a value may be. One goroutine calls the methods, and none after Commit or after an error.
+// Transaction is a transaction under snapshot isolation. Keys and values are UTF-8 text, and can
+// contain any character. A key is never empty, but a value can be empty.
+//
+// Only one goroutine calls the methods. It calls no method after Commit, and no method after a
+// method has returned an error.
 type Transaction interface {
-	// Get returns the transaction's own last write of the key, or else the newest commit at or below its start timestamp.
+	// Get returns the value of the key. If this transaction has called Set or Delete for the key,
+	// the last such call decides. Otherwise the newest commit of the key with a commit
+	// timestamp <= startTS decides.
 	Get(key string) (value string, found bool, err error)
 
-	// Set writes a value. Other transactions notice nothing of it before Commit.
+	// Set writes a value. Before Commit, the write has no effect on other transactions.
 	Set(key, value string)
 
 	// Delete is like Set, but removes the value.
 	Delete(key string)
 
-	// Commit commits all writes at one timestamp from Cluster.Timestamp, and returns it: snapshots from there on have the writes,
-	// earlier ones don't. Without writes it succeeds with any timestamp. After an error the transaction never commits, unless the
-	// error wraps ErrUndetermined.
+	// Commit commits all writes at one timestamp from Cluster.Timestamp, and returns that timestamp
+	// as commitTS. A transaction with startTS >= commitTS sees all the writes. A transaction with a
+	// lower startTS sees none of them.
+	//
+	// If the transaction has no writes, Commit succeeds, and commitTS can be any number.
+	//
+	// If Commit returns an error that doesn't wrap ErrUndetermined, the transaction must never
+	// commit, neither now nor later.
 	Commit() (commitTS uint64, err error)
 }
 
-// Cluster is all that a transaction can do. The transaction calls it from the goroutine of its caller, and the calls depend on
-// nothing but earlier results. A test may end a call by a panic: don't recover it, and don't call the Cluster in a deferred function.
+// Cluster is a transaction's only access to the outside. The transaction must call the Cluster only
+// from the goroutine that has called the transaction's method. The transaction must be
+// deterministic: with the same results from earlier calls, it makes the same next call.
+//
+// A test can end a call with a panic. Don't recover that panic, and don't call the Cluster in a
+// deferred function.
 type Cluster interface {
-	// Timestamp returns a number above all that it has returned to any client. It is also the clock: see LockTTL.
+	// Timestamp returns a number that is higher than every number that it has returned before, to
+	// any client. Timestamps also measure time: see LockTTL.
 	Timestamp() uint64
 
-	// Send has Execute run a request on the store of a key, and returns the reply. Any two keys may be on different stores, and
-	// keys may share one. An error says only that there is no reply: the request may have been executed. With or without an error,
-	// a copy of the request may be executed at any later time, and the reply may come from a second copy.
+	// Send sends a request to the store that holds key. That store calls Execute with the request,
+	// and Send returns the reply. Two keys can be on the same store or on different stores.
+	//
+	// An error means only that no reply has arrived. It is possible that the store has executed the
+	// request.
+	//
+	// The network can duplicate a request, whether Send returns an error or not. The store can
+	// execute a copy at any later time. The reply that Send returns can be the reply to a second
+	// copy.
 	Send(key string, request []byte) (reply []byte, err error)
 
-	// Wait gives other transactions time. An error means that the caller has waited long enough: the call that waits must fail.
+	// Wait pauses, so that other transactions can make progress. An error means that the
+	// transaction has waited too long. The method of the Transaction that called Wait must then
+	// return an error.
 	Wait() error
 }
 
-// LockTTL is three seconds, as a difference of timestamps. A transaction counts as alive until the timestamps have reached its start
-// timestamp plus LockTTL. Afterwards others may roll it back, unless it has committed. It may still be running.
+// LockTTL is three seconds, as a difference of timestamps. A transaction counts as alive while the
+// current timestamp is below its startTS + LockTTL. After that time, other transactions are allowed
+// to roll it back, unless it has committed. It is possible that its client is still running then.
 const LockTTL = 3000 << 18
 
-// ErrUndetermined says that a request of Commit got no reply, and that the transaction may be committed, now or later.
+// ErrUndetermined says that Commit has sent a request and got no reply, so the outcome is unknown.
+// It is possible that the transaction is committed, or that it will commit later.
 var ErrUndetermined = errors.New("the outcome is undetermined")

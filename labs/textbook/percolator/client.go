@@ -13,8 +13,8 @@ import (
 // Begin returns a transaction that reads the snapshot at startTS. Begin itself makes no call to
 // cluster.
 //
-// You may assume that a transaction that writes has its own startTS, from Cluster.Timestamp. A
-// transaction that only reads may have any timestamp of the past as its startTS.
+// You may assume that each transaction that writes has a unique startTS, from Cluster.Timestamp. A
+// transaction that only reads can have any past timestamp as its startTS.
 func Begin(cluster Cluster, startTS uint64) Transaction {
 	return &transaction{cluster: cluster, startTS: startTS, writes: map[string]*string{}}
 }

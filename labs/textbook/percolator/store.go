@@ -12,18 +12,19 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Execute runs one request on a store. request is what a transaction has passed to Cluster.Send,
-// and snapshot shows the store's engine. Execute returns the reply for the transaction, and the
-// writes for the engine. writes may be nil.
+// Execute runs one request on a store. The argument request is what a transaction has passed to
+// Cluster.Send. The argument snapshot is a snapshot of the store's engine. Execute returns the
+// reply for the transaction, and a batch of writes for the engine. The batch can be nil.
 //
 // You may assume:
-//   - The store makes writes durable, atomically, before it sends the reply and before it executes
-//     the next request.
-//   - The engine is empty at first, and all of its column families are free to use.
+//   - The store writes the batch atomically and durably, before it sends the reply and before it
+//     executes the next request.
+//   - The engine is empty at first, and you can use all of its column families.
 //
 // The engine is the store's only memory: Execute must keep no state anywhere else.
 //
-// If snapshot fails, Execute returns that error. The store then writes nothing and doesn't reply.
+// If a read of the snapshot fails, Execute returns that error. The store then writes nothing and
+// doesn't reply.
 func Execute(snapshot engine.Snapshot, request []byte) (reply []byte, writes *engine.Batch, err error) {
 	r := row{snapshot: snapshot, writes: &engine.Batch{}}
 	if err := json.Unmarshal(request, &r.command); err != nil {

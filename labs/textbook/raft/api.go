@@ -13,44 +13,57 @@ type Config struct {
 	Host  Host
 }
 
-// Node is one member of a Raft group. Its methods are called one at a time, and never from within a method of its Host.
-// Commands and snapshots are UTF-8 text, and never empty.
+// Node is one member of a Raft group. The caller calls one method at a time, and never calls a
+// method from within a method of the Host. Commands and snapshots are UTF-8 text, and are never
+// empty.
 type Node interface {
-	// Tick says that one unit of time has passed. Election timeouts are at most MaxElectionTicks.
+	// Tick tells the node that one unit of time has passed. An election timeout must be at most
+	// MaxElectionTicks ticks.
 	Tick()
 
-	// Step processes a message that another node has passed to Host.Send. The node may keep the slice.
+	// Step processes a message that another node has passed to Host.Send. The argument from is the
+	// ID of that node. The node is allowed to keep the slice.
 	Step(from int, message []byte)
 
-	// Propose appends a command to the log and reports true if the node believes that it is the leader. The command may still be
-	// lost: only Host.Apply says that it is committed. Any other node reports false, and drops the command.
+	// Propose asks the node to replicate a command. If the node believes that it is the leader, it
+	// appends the command to its log and returns true. Otherwise it drops the command and returns
+	// false.
+	//
+	// Even after the result true, the command can be lost. Only a call of Host.Apply shows that the
+	// command is committed.
 	Propose(command string) bool
 
-	// Compact gives the node a snapshot of the state machine, which includes all that the node has applied or restored so far.
-	// The node saves it in place of those commands.
+	// Compact gives the node a snapshot of the state machine. The snapshot includes everything that
+	// the node has passed to Host.Apply and Host.Restore so far. The node saves the snapshot, and
+	// removes the commands that the snapshot includes from its log.
 	Compact(snapshot string)
 
-	// Status returns the node's current term, and whether it believes that it is the leader of that term.
+	// Status returns the node's current term, and whether the node believes that it is the leader
+	// of that term.
 	Status() (term uint64, leader bool)
 }
 
-// Host is the disk, the network and the state machine of a node. The node calls it only from within New and its own methods. The
-// process may crash between any two calls. The host keeps no slice.
+// Host is the disk, the network and the state machine of a node. The node must call the Host only
+// from within New and the node's own methods. The process can crash between any two calls. The Host
+// doesn't keep a slice after the call has returned.
 type Host interface {
 	// Save replaces what the node has on disk, atomically. The state is durable when Save returns.
 	Save(state []byte)
 
-	// Send sends a message to another node. It may be lost, or arrive late, out of order, or several times, also after a restart
-	// of either node. It is never damaged.
+	// Send sends a message to another node. The argument to is the ID of that node. The message can
+	// be lost. It can also arrive late, out of order, or several times, even after a restart of the
+	// sender or of the receiver. The message is never damaged.
 	Send(to int, message []byte)
 
 	// Apply executes the next committed command. The state machine is empty after each start.
 	Apply(command string)
 
-	// Restore replaces the state machine by a snapshot that some node got from Compact. It must not lack a command that this
-	// node has applied since its start. The next Apply continues after the snapshot.
+	// Restore replaces the state machine by a snapshot that this node or another node got from
+	// Compact. The snapshot must include every command that this node has applied since its start.
+	// The next call of Apply must have the first command after the snapshot.
 	Restore(snapshot string)
 }
 
-// MaxElectionTicks bounds the election timeout. In a healthy network a message takes one tick.
+// MaxElectionTicks is the longest election timeout that a node is allowed to use. In a healthy
+// network a message takes one tick.
 const MaxElectionTicks = 50

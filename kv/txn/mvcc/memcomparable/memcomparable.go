@@ -33,7 +33,7 @@ const (
 // ErrInvalid is the error of Decode for bytes that Encode never returns.
 var ErrInvalid = errors.New("not a memcomparable key")
 
-// Encode returns the encoding of key, in new memory. The documentation of the package draws the
+// Encode returns the encoding of key, in new memory. The documentation of the package shows the
 // format. The last group always has padding, so the encoding has len(key)/8+1 groups of 9 bytes.
 // The empty key has an encoding too.
 func Encode(key []byte) []byte {
@@ -51,11 +51,12 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode reads the encoding at the beginning of encoded. It returns the decoded key in new memory,
-// and rest, the bytes that follow the encoding. So Decode(Encode(k) + suffix) returns k and suffix.
+// Decode decodes the key at the beginning of the slice encoded. It returns the decoded key in new
+// memory, and as rest the bytes that follow the encoded key. So Decode(Encode(k) + suffix) returns
+// k and suffix.
 //
 // The error is ErrInvalid in each of these cases:
-//   - encoded ends before the last group is complete.
+//   - The input ends before the last group is complete.
 //   - A marker is not between F7 and FF.
 //   - A byte of padding is not zero.
 func Decode(encoded []byte) (key, rest []byte, err error) {
