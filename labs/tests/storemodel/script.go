@@ -237,7 +237,11 @@ func (w *world) run(turns int) {
 	for _, n := range w.nodes {
 		n.idle = false
 	}
-	for range turns {
+	limit := turns
+	if turns == untilIdle && w.c.Large() { // a store may take a turn for each pair or request
+		limit += 3 * (len(w.keys) + len(w.requests))
+	}
+	for range limit {
 		busy := false
 		for _, n := range w.nodes {
 			if !n.paused && n.Turn() {
