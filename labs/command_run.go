@@ -46,6 +46,9 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 				}
 				return errSilent
 			}
+			if here.Learner && f.run != "" {
+				printNextFunction(cmd.OutOrStdout(), r)
+			}
 			if here.Learner && f.run == "" {
 				printNextStage(cmd.OutOrStdout(), stages[len(stages)-1])
 			}
@@ -59,6 +62,16 @@ Each test runs in its own process, so one that hangs or panics does not affect t
 	command.Flags().Uint64Var(&f.seed, "seed", 0, "run seeded tests with this seed")
 	command.Flags().Uint64Var(&f.seeds, "seeds", 0, "run seeded tests with this number of seeds, from --seed on")
 	register(command)
+}
+
+// printNextFunction says what to do after the selected tests have passed.
+func printNextFunction(out io.Writer, r *grade.Report) {
+	for _, s := range r.Stages {
+		if next := report.NextFunction(s); next != "" && len(s.Tests) > 0 {
+			fmt.Fprintf(out, "\n%s\n", next)
+			return
+		}
+	}
 }
 
 // printNextStage says what to do after a stage in which all tests pass.
@@ -83,14 +96,14 @@ func printNextSteps(cmd *cobra.Command, r *grade.Report) {
 		t := report.MostTelling(s.Tests)
 		out := cmd.OutOrStdout()
 		fmt.Fprintf(out, "\n  the exercise       make read STAGE=%s\n", s.Stage.ID)
-		if t.Outcome == grade.NotImplemented { // a failure has printed this command
-			fmt.Fprintf(out, "  one test alone     %s\n", t.Replay)
-		}
 		if s.BuildError == "" {
 			fmt.Fprintf(out, "  in a debugger      make debug %s\n", debugArguments(s.Stage, t.Test))
 		}
 		fmt.Fprintf(out, "  on every save      make watch STAGE=%s\n", s.Stage.ID)
 		fmt.Fprintf(out, "  stuck?             make hint STAGE=%s\n", s.Stage.ID)
+		if next := report.NextFunction(s); next != "" {
+			fmt.Fprintln(out, next)
+		}
 		return
 	}
 }

@@ -19,6 +19,7 @@ type Stage struct {
 	TestDir   string     // "labs/tests/1a": the package of the graded tests
 	Tests     []Test     // in the order in which a learner makes them pass
 	NeedsC    bool       // the tests need a C compiler
+	Stepwise  bool       // Tests[i] passes as soon as Functions[0] to Functions[i] are written
 
 	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil if the stubs panic.
 	Slow map[string]string

@@ -1,6 +1,9 @@
 package course
 
 import (
+	"fmt"
+	"os"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -93,4 +96,19 @@ func TestPointsAndTimeouts(t *testing.T) {
 	s := Stage{Tests: []Test{{Name: "TestA", Points: 2}, {Name: "TestB", Points: 3, TimeoutSeconds: 30}}}
 	got := []any{s.Points(), s.Tests[0].Timeout(), s.Tests[1].Timeout()}
 	assert.Equal(t, []any{5, 10 * time.Second, 30 * time.Second}, got)
+}
+
+func TestStepwiseStagesPairFunctionsAndTestsAsTheirHandoutsDo(t *testing.T) {
+	for _, s := range Stages() {
+		if !s.Stepwise {
+			continue
+		}
+		handout, err := os.ReadFile("../../" + s.Handout)
+		require.NoError(t, err)
+		var rows strings.Builder
+		for i, f := range s.Functions {
+			fmt.Fprintf(&rows, "| `%s` | `%s` | `%s` |\n", f.Name, path.Base(f.File), s.Tests[i].Name)
+		}
+		assert.Contains(t, string(handout), rows.String())
+	}
 }

@@ -5,7 +5,7 @@ package course
 var stages = []Stage{
 	{
 		ID: "1a", Project: 1, Title: "The engine: column families, batch, snapshot, iterator",
-		Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a", NeedsC: true,
+		Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a", NeedsC: true, Stepwise: true,
 		Functions: []Function{
 			{"kv/engine/badger/keys.go", "EncodeKey"},
 			{"kv/engine/badger/keys.go", "EncodeRange"},

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/charmbracelet/lipgloss"
 	"github.com/charmbracelet/lipgloss/table"
@@ -181,18 +180,14 @@ func (s style) stateColour(l Line) lipgloss.Style {
 func Summary(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
-	if functions, tests := unimplemented(r); len(functions) > 0 {
+	if functions, called := unimplemented(r); len(functions) > 0 {
 		title := "Still slow"
-		if len(tests) > 0 || slices.ContainsFunc(r.Stages, hasStubs) {
+		if called || slices.ContainsFunc(r.Stages, hasStubs) {
 			title = "Not implemented"
 		}
 		fmt.Fprintf(&b, "\n%s\n", st.bold.Render(title))
 		for _, f := range functions {
-			line := st.todo.Render("○") + " " + f
-			if n := tests[f]; n > 0 {
-				line += st.faint.Render(callerCount(n, Columns(w)-markColumns-utf8.RuneCountInString(f)))
-			}
-			fmt.Fprintf(&b, "  %s\n", line)
+			fmt.Fprintf(&b, "  %s %s\n", st.todo.Render("○"), f)
 		}
 	}
 	b.WriteString("\n")
@@ -233,9 +228,8 @@ func (s style) total(r *grade.Report) string {
 }
 
 // unimplemented returns the stubs of the stages, in the order of the course, then stubs of other stages that tests called. It
-// also returns how many tests called each stub.
-func unimplemented(r *grade.Report) (functions []string, tests map[string]int) {
-	tests = map[string]int{}
+// also reports whether any test called a stub.
+func unimplemented(r *grade.Report) (functions []string, called bool) {
 	for _, s := range r.Stages {
 		functions = append(functions, s.Unimplemented...)
 	}
@@ -244,26 +238,14 @@ func unimplemented(r *grade.Report) (functions []string, tests map[string]int) {
 			if !slices.Contains(functions, f) {
 				functions = append(functions, f)
 			}
-			tests[f]++
+			called = true
 		}
 	}
-	return functions, tests
+	return functions, called
 }
 
 // hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't panic; they are only slow.
 func hasStubs(s grade.StageResult) bool { return len(s.Unimplemented) > 0 && !s.Stage.IsOptimization() }
-
-// callerCount returns how many tests called a stub, in a text of at most the given width.
-func callerCount(tests, columns int) string {
-	text := fmt.Sprintf(" — %d tests stop here", tests)
-	if tests == 1 {
-		text = " — 1 test stops here"
-	}
-	if utf8.RuneCountInString(text) > columns {
-		return fmt.Sprintf(" — %d", tests)
-	}
-	return text
-}
 
 // notes writes notices, followed by an empty line.
 func notes(w io.Writer, all []string) error {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"tinykv/labs/course"
 	"tinykv/labs/internal/grade"
@@ -319,11 +318,5 @@ func missingFunctions(t grade.TestResult, columns int) string {
 		name, _, _ := strings.Cut(function, " in ")
 		names = append(names, name)
 	}
-	missing := strings.Join(names, ", ")
-	for _, text := range []string{t.Message, "not implemented: " + missing, "needs " + missing} {
-		if utf8.RuneCountInString(text) <= columns {
-			return text
-		}
-	}
-	return Cut("needs "+missing, max(columns, leastTitle))
+	return Cut("needs "+strings.Join(names, ", "), max(columns, leastTitle))
 }

@@ -126,8 +126,7 @@ func TestFinishedStageStaysFinishedAfterAFailure(t *testing.T) {
 // The output is not a terminal, which counts as 80 columns.
 func TestProgressFitsTheTerminal(t *testing.T) {
 	for want, stubs := range map[string][]string{
-		"0/2  not implemented: walk in scan.go\n":  {"walk in scan.go"},
-		"0/2  not implemented: walk\n":             {"walk in kv/engine/badger/scan.go"},
+		"0/2  needs walk\n":                        {"walk in kv/engine/badger/scan.go"},
 		"0/2  needs iterator.walkBothWays\n":       {"iterator.walkBothWays in kv/engine/badger/scan.go"},
 		"0/2  needs iterator.walkBothWays, ite…\n": {"iterator.walkBothWays in scan.go", "iterator.seek in scan.go"},
 	} {
@@ -219,7 +218,7 @@ func TestSummaryListsStubs(t *testing.T) {
 	require.NoError(t, report.Summary(&out, sample()))
 	for _, want := range []string{
 		"Not implemented\n  ○ Engine.Get in kv/engine/badger/read.go\n" +
-			"  ○ Engine.Write in kv/engine/badger/write.go — 1 test stops here\n", "note: not used: go.mod\n",
+			"  ○ Engine.Write in kv/engine/badger/write.go\n", "note: not used: go.mod\n",
 		"✗ 12 of 29 points, 2 of 9 tests, 3.0 s, interrupted\n", "does not compile", "1 of 7 tests",
 	} {
 		assert.Contains(t, out.String(), want)

@@ -23,14 +23,14 @@ var (
 	readsNewest         = explain.Rule{ID: "INV-1a.1", Says: "a read returns the newest value written before its snapshot"}
 	emptyIsValue        = explain.Rule{ID: "INV-1a.2", Says: "an empty value is a value; only a key without a value is ErrNotFound"}
 	familiesIndependent = explain.Rule{ID: "INV-1a.3",
-		Says: "column families are independent key spaces"}
+		Says: "column families are independent: each has its own key space"}
 	batchAtomic = explain.Rule{ID: "INV-1a.4",
 		Says: "every snapshot, also after a crash, sees all of a batch or nothing of it"}
 	batchInOrder = explain.Rule{ID: "INV-1a.5",
 		Says: "the operations of a batch take effect in order, and a range is [start, end)"}
 	snapshotImmutable = explain.Rule{ID: "INV-1a.6", Says: "a snapshot never changes"}
 	iteratorComplete  = explain.Rule{ID: "INV-1a.7",
-		Says: "an iterator yields exactly the pairs of its column family in [Lower, Upper), in byte order"}
+		Says: "an iterator returns each pair of its family in [Lower, Upper) once, in the order of bytes, and nothing else"}
 	iteratorPosition = explain.Rule{ID: "INV-1a.8", Says: "each move of an iterator ends on the pair that the contract of engine.Iterator names"}
 	bytesOwned       = explain.Rule{ID: "INV-1a.9",
 		Says: "the engine shares no memory with its caller, except what Iterator documents"}
@@ -41,6 +41,8 @@ var (
 		Says: "reading a damaged pair returns ErrCorrupt; other pairs stay readable"}
 	snapshotConcurrent = explain.Rule{ID: "INV-1a.14",
 		Says: "goroutines may share a snapshot, even while one of them closes it, and reads don't leak memory"}
+	encodingOrdered = explain.Rule{ID: "INV-1a.15",
+		Says: "encoded keys keep their order, and an encoded range has exactly the keys of [start, end)"}
 )
 
 // waitLimit bounds every wait for another goroutine. A correct engine needs far less.

@@ -34,7 +34,7 @@ func TestEncodeKey(t *testing.T) {
 			}
 			calls[want] = call
 			if bytes.Compare(previous, encoded) >= 0 {
-				iteratorComplete.Broken(t, calls[string(previous)]+"\n"+call, "the second result is greater, as its key is",
+				encodingOrdered.Broken(t, calls[string(previous)]+"\n"+call, "the second result is greater, as its key is",
 					explain.Bytes(previous)+", then "+explain.Bytes(encoded))
 			}
 			previous = bytes.Clone(encoded)
@@ -74,7 +74,7 @@ func checkRange(t *testing.T, cf engine.CF, start, end string) {
 			}
 			rule, relation := familiesIndependent, "outside"
 			if family == cf {
-				rule = iteratorComplete
+				rule = encodingOrdered
 			}
 			if want {
 				relation = "inside"
