@@ -314,6 +314,13 @@ var storeBugs = []injectedBug{
 		return effects
 	}}, []string{"rest"}},
 
+	{"messages are sent again and again", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+		if i := slices.IndexFunc(effects, func(e store.Effect) bool { _, ok := e.(store.Send); return ok }); i >= 0 {
+			f.extra = effectList{store.Send{Messages: slices.Clone(effects[i].(store.Send).Messages)}}
+		}
+		return effects
+	}}, []string{"flood"}},
+
 	{"snapshot files are not removed", Options{Bias: BiasSnapshots}, faultyStore{
 		turn: func(_ *faultyStore, effects effectList) effectList { return without[store.Discard](effects) }}, []string{"bounded"}},
 
