@@ -45,9 +45,9 @@ func CheckDir(dir string) (hasData bool, err error) {
 	}
 	for _, e := range entries {
 		switch name := e.Name(); {
-		case name == lockName, name == formatName, name == formatName+atomicfile.TempSuffix:
-		case name == memberName && hasFormat:
-			hasData = true
+		case hasFormat: // the directory is ours, and a kill may have left any temporary file of etcd
+			hasData = hasData || name == memberName
+		case name == lockName, name == formatName+atomicfile.TempSuffix:
 		default:
 			return false, fmt.Errorf("%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)
 		}

@@ -73,3 +73,15 @@ func TestCheckDirTellsDataFromAnInterruptedStart(t *testing.T) {
 	require.NoError(t, err)
 	assert.True(t, hasData)
 }
+
+func TestTemporaryFileOfAKilledStartIsNoObstacle(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := lockDir(dir)
+	require.NoError(t, err)
+	require.NoError(t, lock.Close())
+	write(t, filepath.Join(dir, ".touch")) // etcd's test for write permission
+
+	hasData, err := CheckDir(dir)
+	require.NoError(t, err)
+	assert.False(t, hasData)
+}
