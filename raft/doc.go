@@ -78,7 +78,7 @@
 //     requests and appends of unknown nodes are served: the sender's configuration may be newer than ours, §6.)
 //   - ErrBadMessage: an unknown type; a term more than 2^32 ahead; entries with a gap, out of order, or of a higher
 //     term than the leader's; an append from a second leader of the term; an acknowledgement of entries that this node
-//     doesn't have; a snapshot without a voter; bytes that don't encode a configuration change.
+//     doesn't have, or a heartbeat that commits such entries; a snapshot without a voter; bytes that don't encode a configuration change.
 //
 // Step ignores the following without an error: a snapshot that isn't ahead of the commit index, the entries of an append that
 // begins before the commit index, the part of a commit index that exceeds the known matching prefix, and stale responses. A

@@ -33,10 +33,10 @@ func (r *raft) resetElectionTimer() {
 
 // promotable reports whether this node may campaign. It must be a voter, or a removed voter that is still needed. It
 // must not have a committed configuration change to apply, because its configuration is outdated then, nor a snapshot
-// to install, nor lost entries to get back (forgotten.go).
+// to install.
 func (r *raft) promotable() bool {
 	confPending := r.log.lastConfIndex > r.log.applied && r.log.applied < r.log.committed
-	return (r.members.isVoter(r.id) || r.neededAfterRemoval()) && !confPending && r.log.snapshot == nil && r.mayLead(r.log.last())
+	return (r.members.isVoter(r.id) || r.neededAfterRemoval()) && !confPending && r.log.snapshot == nil
 }
 
 // neededAfterRemoval reports whether this node must campaign although it has lost its vote (dissertation §4.2.2). It

@@ -22,11 +22,15 @@ type MessageType uint8
 //	MsgPreVoteResp    Reject
 //	MsgHeartbeat      Commit Context        assert leadership; Commit never exceeds the follower's match index
 //	MsgHeartbeatResp  Context
+//	                  Reject Hint           request a snapshot that covers the entry at Hint
 //	MsgSnap           Snapshot              replace the log and the state by this snapshot (§7)
 //	MsgTimeoutNow     -                     campaign immediately (dissertation §3.10)
 //	MsgTransferLeader Context               transfer leadership to the node Context               no term
 //	MsgReadIndex      Context               ask for the index at which a read is linearizable     no term
 //	MsgReadIndexResp  Index Context         (dissertation §6.4)
+//
+// The four messages of an election also say what their sender knows to be committed: Commit is the
+// index of that entry, and Hint is its term. See election_commit.go.
 const (
 	MsgProp MessageType = iota + 1
 	MsgApp
@@ -87,6 +91,11 @@ func (t MessageType) isResponse() bool {
 		return true
 	}
 	return false
+}
+
+// ofElection reports whether this type is a request for a vote or a pre-vote, or a response to one.
+func (t MessageType) ofElection() bool {
+	return t == MsgVote || t == MsgVoteResp || t == MsgPreVote || t == MsgPreVoteResp
 }
 
 // fromLeader reports whether only the leader of the message's term sends this type.

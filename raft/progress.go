@@ -38,7 +38,6 @@ func (s ProgressState) String() string {
 // Invariants:
 //
 //	P1. match < next, and match never falls during the term: the member's log matches the leader's up to match.
-//	    The exception is a member whose disk has lost entries (forgotten.go).
 //	P2. In replicate, the entries match < i < next are in flight, and inflights bounds them.
 type progress struct {
 	id    uint64
@@ -50,6 +49,8 @@ type progress struct {
 	sendIfEmpty bool // an append is due even without entries, to detect lost ones
 	sendCommit  bool // an append is due to send the commit index
 	active      bool // responded since the last quorum check
+
+	snapshotRequested bool // a snapshot is due, because the member has asked for one
 
 	pendingSnapshot uint64 // snapshot: the index of the pending snapshot
 	ackedRound      uint64 // the newest round of heartbeats to which it has responded
@@ -77,6 +78,9 @@ func (p *progress) paused() bool {
 
 // due reports whether an append must be sent now. last is the last index of the leader's log.
 func (p *progress) due(last uint64) bool {
+	if p.snapshotRequested {
+		return true
+	}
 	return (p.next <= last || p.sendIfEmpty || p.sendCommit) && !p.paused()
 }
 

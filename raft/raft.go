@@ -45,7 +45,7 @@ type raft struct {
 
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
 
-	forgotten uint64 // a committed index that this node has acknowledged and then lost, or 0: see forgotten.go
+	wantsSnapshot bool // see RawNode.RequestSnapshot
 
 	forwarded forwardedReads
 	outbox    outbox
@@ -193,6 +193,9 @@ func (r *raft) step(m *Message) error {
 	if err := r.validate(m); err != nil {
 		return err
 	}
+	if err := r.learnCommit(m); err != nil {
+		return err
+	}
 	switch {
 	case m.Type.isTermless():
 		return r.stepTermless(m)
@@ -219,6 +222,9 @@ func (r *raft) validate(m *Message) error {
 		return fmt.Errorf("%w: %v of term %d, but the current term is %d", ErrBadMessage, m.Type, m.Term, r.term)
 	case m.Type == MsgSnap && m.Snapshot.Metadata.Index > r.log.last() && m.Snapshot.Metadata.Index-r.log.last() > maxIndexJump:
 		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d", ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
+	case m.Type == MsgHeartbeat && m.Term >= r.term && m.Commit > r.log.last():
+		// A heartbeat commits only what this node has acknowledged, so its disk has lost a synced write.
+		return fmt.Errorf("%w: heartbeat commits %d, but the log ends at %d", ErrBadMessage, m.Commit, r.log.last())
 	case r.members.isMember(m.From):
 		return r.validateInTerm(m)
 	case m.Type.isResponse() || m.Type.isTermless():
@@ -261,9 +267,6 @@ func (r *raft) refuse(m *Message) {
 
 // stepInTerm processes a message of the current term, or a pre-vote.
 func (r *raft) stepInTerm(m *Message) error {
-	if (m.Type == MsgVote || m.Type == MsgPreVote) && !r.mayLead(m.Index) {
-		return nil
-	}
 	switch m.Type {
 	case MsgVote:
 		// A response may have taken this node to the candidate's term. Its promise to the leader of the last term, whose lease
@@ -299,14 +302,18 @@ func (r *raft) stepFromLeader(m *Message) error {
 	}
 	r.electionElapsed = 0
 	r.noVoteBefore = r.now + uint64(r.cfg.ElectionTicks)
+	if r.wantsSnapshot {
+		return r.stepWhileWantingSnapshot(m)
+	}
+	return r.dispatchFromLeader(m)
+}
+
+// dispatchFromLeader passes a message from the leader to the handler of its type.
+func (r *raft) dispatchFromLeader(m *Message) error {
 	switch m.Type {
 	case MsgApp:
 		return r.handleAppend(m)
 	case MsgHeartbeat:
-		if m.Commit > r.log.last() {
-			r.noticeLoss(m)
-			return nil
-		}
 		r.handleHeartbeat(m)
 	case MsgSnap:
 		return r.handleSnapshot(m)
@@ -327,7 +334,7 @@ func (r *raft) stepToLeader(m *Message) error {
 	r.ackRound(p, m.Context)
 	if m.Type == MsgHeartbeatResp {
 		if m.Reject {
-			p.forgetMatch(m.Hint)
+			r.handleSnapshotRequest(p, m.Hint)
 		}
 		r.handleHeartbeatResp(p)
 		return nil
@@ -378,5 +385,6 @@ func (r *raft) sendDeferred(m Message) {
 	if m.Term == 0 {
 		m.Term = r.term
 	}
+	r.addCommit(&m)
 	r.outbox.deferred = append(r.outbox.deferred, m)
 }

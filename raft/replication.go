@@ -56,7 +56,11 @@ func (r *raft) sendAppends() error {
 		if r.outbox.immediate == nil {
 			r.outbox.immediate = make([]Message, 0, len(r.leader.progress)-1)
 		}
-		if err := r.sendAppend(p); err != nil {
+		send := r.sendAppend
+		if p.snapshotRequested {
+			send = r.sendRequestedSnapshot
+		}
+		if err := send(p); err != nil {
 			return fmt.Errorf("raft: append for node %d: %w", p.id, err)
 		}
 		p.sendIfEmpty, p.sendCommit = false, false

@@ -143,6 +143,9 @@ func (r *replicaState) publish(v *replica.View) {
 	if samePeer && v.Region.Epoch.OlderThan(last.Region.Epoch) {
 		r.fail("epoch", "published epoch %v, and now %v", last.Region.Epoch, v.Region.Epoch)
 	}
+	if v.Retired != nil && !r.p.corrupted {
+		r.fail("durable", "retires although its disk has lost nothing: %v", v.Retired)
+	}
 	if !r.hasApplied(v.Applied.Index) && !v.Installing {
 		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d", v.Applied.Index, r.applied)
 	}

@@ -69,7 +69,7 @@
 //	stop                  a store only stops when it is asked to, or when a disk fails
 //	restart               a store with intact disks starts
 //	flood                 no request repeats without end (rafttest.Flood)
-//	liveness              after the faults a quorum makes progress within a time limit
+//	liveness              after the faults each region serves within a time limit, while all stores stay down that its majority can spare
 //	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave no log
 //
 // A peer counts towards a quorum only if the configuration names it. It still counts after it was destroyed, with what it had made

@@ -62,6 +62,8 @@ func (c *Cluster) sendOrder(regionID uint64) {
 		c.changePeer(leader, "learner", c.newPeer(step.Store))
 	case step.Kind == balance.Promote:
 		c.changePeer(leader, "add", peer)
+	case o.Demotes(&known):
+		c.changePeer(leader, "learner", peer)
 	case step.Kind == balance.Remove:
 		c.cover("peer moved")
 		c.changePeer(leader, "remove", peer)

@@ -393,7 +393,7 @@ func (c *Cluster) transferTo(regionID uint64, to *process) {
 }
 
 // changeMembers moves a peer, or makes one change of the peer on a store: add, remove, promote or demote it. Without spare
-// stores the members stay. A region keeps at least two peers.
+// stores the members stay.
 func (c *Cluster) changeMembers(p *process, regionID uint64) {
 	if c.opts.SpareStores == 0 {
 		return
@@ -411,7 +411,7 @@ func (c *Cluster) changeMembers(p *process, regionID uint64) {
 	}
 	peer, member := leader.view.Region.PeerOn(p.id)
 	switch {
-	case member && len(leader.view.Region.Peers) > 2 && p != leader.p:
+	case member && p != leader.p:
 		c.changePeer(leader, c.either("remove", "remove", "learner", "add"), peer)
 	case member:
 		c.transferLeader(regionID)

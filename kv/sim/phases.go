@@ -11,27 +11,60 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
 )
 
-// decideLiveness ends the faults and chooses a minority of the stores that stays down. If members change, all stores come back,
-// because the set of stores that form a quorum changes with the members.
+// decideLiveness ends the faults and chooses a minority of the stores that stays down.
 func (c *Cluster) decideLiveness() {
 	down := []int{}
-	if c.opts.SpareStores == 0 {
-		left := (len(c.processes) - 1) / 2
-		for _, p := range c.processes {
-			if p.corrupted {
-				left-- // it may not start again
-			}
-		}
-		for _, i := range c.rnd.Perm(len(c.processes)) {
-			if left > 0 && !c.processes[i].corrupted && c.rnd.IntN(3) > 0 {
-				down = append(down, i+1)
-				left--
-			}
+	left := (len(c.processes) - 1) / 2
+	for _, i := range c.rnd.Perm(len(c.processes)) {
+		if left > 0 && c.rnd.IntN(3) > 0 {
+			down = append(down, i+1)
+			left--
 		}
 	}
 	c.do(Decision{Verb: VerbLiveness, Keys: down})
+}
+
+// restoreMajorities starts stores that were to stay down, until each region has a majority.
+func (c *Cluster) restoreMajorities() {
+	lacksMajority := func(g *regionModel) bool { return !g.hasMajority() }
+	for _, p := range c.processes {
+		if p.keptDown && slices.ContainsFunc(c.model.ordered, lacksMajority) {
+			p.keptDown = false
+			c.restore(p)
+		}
+	}
+}
+
+// hasMajority reports whether the stores that run are enough for the region. They are if they have
+// a majority of its voters. A change of the members is in progress until one of these voters has
+// applied it, and until then the members before the change need their majority, too.
+func (g *regionModel) hasMajority() bool {
+	state, changed := g.state(), g.lastChange()
+	runs := func(peer region.Peer) bool {
+		p := g.c.process(peer.StoreID)
+		return !p.keptDown && !p.corrupted && peer.ID > p.replica(g.id).lastRemoved()
+	}
+	knows := func(peer region.Peer) bool {
+		applied := g.c.process(peer.StoreID).replica(g.id).everApplied
+		return runs(peer) && slices.Contains(state.conf.Voters, peer.ID) && applied >= changed
+	}
+	if state.previous == nil || slices.ContainsFunc(state.region.Peers, knows) {
+		return state.quorum(runs)
+	}
+	return state.quorum(runs) && state.previous.quorum(runs)
+}
+
+// lastChange returns the index of the entry that has last changed the members of the region.
+func (g *regionModel) lastChange() uint64 {
+	i := len(g.entries) - 1
+	for i > 0 && g.entries[i-1].state.previous == g.state().previous {
+		i--
+	}
+	return replica.InitialPosition.Index + uint64(i)
 }
 
 // beginLiveness ends all faults, except that some stores stay down.
@@ -69,24 +102,46 @@ func (c *Cluster) restore(p *process) {
 	p.turn()
 }
 
-// progressed reports whether clients have made progress since the faults ended.
-func (c *Cluster) progressed() bool {
-	return c.counts.Writes >= c.atLiveness.Writes+5 && c.counts.Reads >= c.atLiveness.Reads+5
+// unavailable returns why the cluster has not recovered since the faults ended, or "".
+func (c *Cluster) unavailable() string {
+	writes, reads := c.counts.Writes-c.atLiveness.Writes, c.counts.Reads-c.atLiveness.Reads
+	if writes < 5 || reads < 5 {
+		return fmt.Sprintf("only %d writes and %d reads", writes, reads)
+	}
+	for _, g := range c.model.ordered {
+		if !g.serves() {
+			return fmt.Sprintf("region %d has not served", g.id)
+		}
+	}
+	return ""
 }
 
-// checkLiveness runs until clients have made progress. If a replayed trace has no calls left, clients make new ones, with a new
-// time limit.
+// serves reports whether the region has a leader that has applied an entry of its term, and that a
+// majority follows.
+func (g *regionModel) serves() bool {
+	leader := g.c.leader(g.id)
+	if leader == nil || leader.view.Applied.Term != leader.view.Term || g.state().merging != nil {
+		return false
+	}
+	return g.state().quorum(func(peer region.Peer) bool {
+		p := g.c.process(peer.StoreID)
+		return p.core != nil && p.replica(g.id).view.Term == leader.view.Term
+	})
+}
+
+// checkLiveness runs until clients have made progress and each region serves. If a replayed trace
+// has no calls left, clients make new ones, with a new time limit.
 func (c *Cluster) checkLiveness() {
 	limit := tick * time.Duration(c.opts.LivenessTicks)
-	for end := c.now + limit; !c.progressed(); c.step() {
+	for end := c.now + limit; c.unavailable() != ""; c.step() {
+		c.restoreMajorities()
 		if c.replaying && c.now > c.replayEnd {
 			c.replaying = false
 			c.startClients()
 			end = c.now + limit
 		}
 		if c.now > end {
-			c.fail("liveness", "only %d writes and %d reads in %d ticks after the faults",
-				c.counts.Writes-c.atLiveness.Writes, c.counts.Reads-c.atLiveness.Reads, c.opts.LivenessTicks)
+			c.fail("liveness", "%s in %d ticks after the faults", c.unavailable(), c.opts.LivenessTicks)
 		}
 	}
 }

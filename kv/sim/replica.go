@@ -27,7 +27,8 @@ type replicaState struct {
 	durable durable    // survives every crash
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
-	removed []removedPeer // the peers whose logs were removed, ascending
+	removed     []removedPeer // the peers whose logs were removed, ascending
+	everApplied uint64        // the highest applied index that the data store has had, even if a crash has undone it
 
 	// The fields below are reset when the process starts.
 
@@ -72,7 +73,8 @@ func (p *process) replica(regionID uint64) *replicaState {
 // restart resets all fields that don't describe the disks. It also resets the tombstone, which a crash may have lost; read loads
 // it again.
 func (r *replicaState) restart(p *process) {
-	*r = replicaState{p: p, id: r.id, peer: r.peer, durable: r.durable, written: r.written, removed: r.removed}
+	*r = replicaState{p: p, id: r.id, peer: r.peer, durable: r.durable, written: r.written, removed: r.removed,
+		everApplied: r.everApplied}
 }
 
 func (r *replicaState) model() *regionModel { return r.p.c.model.regions[r.id] }
@@ -115,6 +117,7 @@ func (r *replicaState) read(s engine.Snapshot) {
 		r.peer = rec.Peer.ID
 	}
 	r.exists, r.member, r.applied = exists, exists && known && !rec.Tombstone, applied.Index
+	r.everApplied = max(r.everApplied, r.applied)
 	r.state, r.dataRange = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}, rec.Region.Range
 }
 

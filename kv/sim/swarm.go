@@ -172,7 +172,7 @@ func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 		c.transferLeader(leader.id)
 	case v.Role(peer.ID) == replica.Learner && c.rnd.IntN(4) == 0:
 		c.changePeer(leader, "add", peer)
-	case len(v.Region.Peers) > 2:
+	default:
 		c.changePeer(leader, "remove", peer)
 	}
 }

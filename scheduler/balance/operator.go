@@ -19,7 +19,7 @@ const (
 	AddLearner     StepKind = iota // add a replica without a vote; done when it has the data
 	Promote                        // give it a vote
 	TransferLeader                 // make a store's replica the leader
-	Remove                         // remove a replica
+	Remove                         // remove a replica; a voter is demoted first (Operator.Demotes)
 	Merge                          // merge the region into the operator's target; it names no store
 )
 
@@ -47,6 +47,7 @@ type Operator struct {
 
 	version  uint64 // of the region's epoch
 	confVer  uint64 // of the region's epoch, before the first step changes it
+	demoting bool   // the first step began with a demotion
 	deadline int64  // of the first step
 	ordered  int64  // when the first step was first ordered; 0: not yet
 	repeat   int64  // when to order it again; 0: only after a heartbeat
@@ -101,6 +102,7 @@ func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
 	}
 	if len(o.Steps) > 0 && (len(o.Steps) < started || o.deadline == 0) {
 		o.version, o.confVer = r.Region.Epoch.Version, r.Region.Epoch.ConfVer
+		o.demoting = o.Demotes(r)
 		if o.Steps[0].changed(r) {
 			o.confVer--
 		}
@@ -113,6 +115,9 @@ func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
 func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 	step, confVer := o.Steps[0], o.confVer
 	if step.changed(r) {
+		confVer++
+	}
+	if o.demoting && !o.Demotes(r) && r.Region.Epoch.ConfVer > confVer {
 		confVer++
 	}
 	return r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer || now > o.deadline
@@ -128,4 +133,15 @@ func (o *Operator) Replaced(r *cluster.RegionInfo) (region.Peer, bool) {
 		}
 	}
 	return region.Peer{}, false
+}
+
+// Demotes reports whether the first step removes a replica that still votes. The order for it is to
+// make that replica a learner, and the next order removes the learner.
+//
+// A removed replica is destroyed. If its leader then fails, the other voters may not know yet that
+// the removal is committed, and still need its vote. A learner can give that vote. Once its removal
+// is committed, a majority of the voters knows that it no longer votes.
+func (o *Operator) Demotes(r *cluster.RegionInfo) bool {
+	peer, has := r.Region.PeerOn(o.Steps[0].Store)
+	return o.Steps[0].Kind == Remove && has && !slices.Contains(r.Learners, peer.ID)
 }

@@ -108,6 +108,9 @@ func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdp
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_AddNode}
 	case balance.Remove:
 		res.ChangePeer = &pdpb.ChangePeer{Peer: peer, ChangeType: eraftpb.ConfChangeType_RemoveNode}
+		if o.Demotes(r) {
+			res.ChangePeer.ChangeType = eraftpb.ConfChangeType_AddLearnerNode
+		}
 	case balance.TransferLeader:
 		res.TransferLeader = &pdpb.TransferLeader{Peer: peer}
 	case balance.Merge:

@@ -24,7 +24,8 @@ type RequestContext struct {
 //   - NotFoundError: the peer has no region yet, or was removed from it;
 //   - PeerNotMatchError: the request names another peer;
 //   - EpochNotMatchError, with the current region: the request names another epoch, older or newer;
-//   - BusyError: a snapshot is being installed.
+//   - BusyError: a snapshot is being installed;
+//   - NotLeaderError, which names no leader: the peer has retired.
 //
 // A zero PeerID or Epoch matches everything. An Epoch is zero only if both of its numbers are. The caller has checked cluster and
 // store.
@@ -38,6 +39,8 @@ func (r *Replica) check(rc *RequestContext) error {
 		return &region.EpochNotMatchError{Current: []region.Region{r.region}}
 	case r.installing():
 		return &region.BusyError{Reason: "it is installing a snapshot"}
+	case r.retired != nil:
+		return &region.NotLeaderError{RegionID: r.id}
 	}
 	return nil
 }

@@ -53,6 +53,7 @@ func (r *Replica) appliedOrInstalling() uint64 {
 // A snapshot is refused, in this order,
 //
 //   - if it is for another peer, or this peer was removed (StalePeer);
+//   - if this peer has retired (Retired);
 //   - while another snapshot is being installed (Installing);
 //   - if its epoch is older than the region's epoch here (Epoch.OlderThan; StaleEpoch);
 //   - if its header contradicts itself (checkHeader; BadSnapshot);
@@ -64,6 +65,8 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	switch {
 	case header.To.ID != r.peer.ID || r.removed != nil:
 		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", header.To, r.peer))
+	case r.retired != nil:
+		return refuse(Retired, r.retired)
 	case r.installing():
 		return refuse(Installing, nil)
 	case header.Region.Epoch.OlderThan(r.region.Epoch):

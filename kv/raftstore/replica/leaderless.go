@@ -61,11 +61,6 @@ func (r *Replica) Leaderless() bool {
 	return r.removed == nil && r.silence.ticks > leaderlessElections*r.cfg.Raft.ElectionTicks
 }
 
-// MayLag reports whether this peer may lack entries that others have applied: it misses its leader, or has not applied its whole log.
-func (r *Replica) MayLag() bool {
-	return r.silence.ticks > r.cfg.Raft.ElectionTicks || r.installing() || r.applied.Index < r.node.LastIndex()
-}
-
 // RemovedFrom reports whether the argument current proves that this peer was removed. current
 // describes this peer's region, and can be older or newer than r.region. The result is true if both
 // conditions hold:

@@ -156,6 +156,22 @@ func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Pee
 	return append(rest, peer)
 }
 
+// syncCommittedChange makes the commit of a membership change durable before anything relies on it.
+// Otherwise a restart could bring back the old members after the removed one has been destroyed,
+// and the others would wait for its vote for ever. commit is the commit index in the current Ready,
+// or 0. The messages of that Ready, from Work.Immediate[immediate] on, wait for the sync.
+func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
+	if commit <= r.commit {
+		return
+	}
+	if r.commit < r.node.LastConfIndex() {
+		w.Durability, w.CommitsChange = engine.Synced, true
+		w.Deferred = append(w.Deferred, w.Immediate[immediate:]...)
+		w.Immediate = w.Immediate[:immediate]
+	}
+	r.commit = commit
+}
+
 // removal is the state of a peer that was removed from its region. It serves no requests, but stays in the raft group for a
 // while: if it was the leader, the others may need its vote to elect a new one (Raft dissertation §4.2.2).
 type removal struct {

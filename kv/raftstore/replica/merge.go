@@ -45,14 +45,21 @@ import (
 // ErrBadMerge : the regions can't be merged like this. The text says why.
 var ErrBadMerge = errors.New("bad merge")
 
-// maxMerged bounds Region.Merged. No member can miss that many merges, because each one needs all of the source's peers.
-const maxMerged = 64
+// maxMerged bounds Region.Merged, which must fit into a record and into the header of a snapshot. A
+// store may lag behind by more merges: see Merging.MayBeForgottenBy, and ReplacedBy.
+const maxMerged = 1024
 
 // Merging is the state of a source between PrepareMerge and the end of the merge.
 type Merging struct {
 	Target      uint64
 	TargetEpoch region.Epoch     // at which the target may take over this region
 	Prepared    raftlog.Position // of PrepareMerge
+}
+
+// MayBeForgottenBy reports whether target may have taken the source over, and dropped its id from
+// Merged since. That takes maxMerged further merges, and each of them raises the Version.
+func (m *Merging) MayBeForgottenBy(target *region.Region) bool {
+	return len(target.Merged) == maxMerged && target.Epoch.Version > m.TargetEpoch.Version+maxMerged
 }
 
 // merging is what a peer knows about merges.
@@ -173,7 +180,7 @@ func (r *Replica) CheckMerging() error {
 //   - a.region has the keys of both regions. No data is copied or deleted.
 //   - Its Version is max(the target's Version, the frozen source's Version) + 1. So the merged
 //     region replaces both regions in every cache.
-//   - Its Merged has the target's list, then the source's list, then the source's id. Only the last
+//   - Its Merged has the source's list, then the target's list, then the source's id. Only the last
 //     maxMerged ids stay. The old lists have not changed, because copies of the regions share them.
 //   - One batch does three things: it writes the target's record, writes a tombstone with the
 //     source's region, and deletes the source's applied position (appliedKey). So a restart finds
@@ -252,7 +259,7 @@ func mergedRegion(target, source region.Region) region.Region {
 		target.Range.End = source.Range.End
 	}
 	target.Epoch.Version = max(target.Epoch.Version, source.Epoch.Version) + 1
-	merged := slices.Concat(target.Merged, source.Merged, []uint64{source.ID})
+	merged := slices.Concat(source.Merged, target.Merged, []uint64{source.ID})
 	target.Merged = merged[max(0, len(merged)-maxMerged):]
 	return target
 }
@@ -385,7 +392,7 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	if err != nil || !ok || c.Epoch != r.region.Epoch || !r.isMember() {
 		return false // apply returns the error
 	}
-	if source := r.cfg.Peer(c.Source); source != nil && source.readyToMerge(c.Index) {
+	if source := r.cfg.Peer(c.Source); source != nil && source.retired == nil && source.readyToMerge(c.Index) {
 		return false
 	}
 	r.merge.awaited = c.Source
@@ -394,3 +401,12 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 
 // AwaitedSource returns the region whose peer on this store must apply its log before this peer can take it over; 0 if there is none.
 func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }
+
+// RequestSnapshot says whether this peer needs a snapshot, because this store no longer has the
+// source of a merge that the peer must apply. Only a follower can get one.
+func (r *Replica) RequestSnapshot(wanted bool) {
+	r.node.RequestSnapshot(wanted)
+	if wanted {
+		r.PassLeadership()
+	}
+}

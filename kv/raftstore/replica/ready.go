@@ -66,6 +66,7 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	for _, messages := range [][]Message{w.Immediate[immediate:], w.Deferred[deferred:]} {
 		r.addRange(messages)
 		r.addIncarnation(messages)
+		r.addCommitTerm(messages)
 	}
 }
 
@@ -88,9 +89,11 @@ func (r *Replica) processReady(w *Work) error {
 	}
 	r.node.Advance() // with AsyncStorage this only accepts the Ready; Done reports that it is persisted
 	r.inProgress.number = rd.Number
+	immediate := len(w.Immediate)
 	if err := r.persist(&rd, w); err != nil {
 		return err
 	}
+	r.syncCommittedChange(rd.HardState.Commit, w, immediate)
 	r.confirmReads(rd.ReadStates)
 	if r.cfg.AsyncApply {
 		r.queue.push(rd.CommittedEntries)

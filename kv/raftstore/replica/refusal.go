@@ -45,6 +45,8 @@ const (
 	TooMany
 	// Stopped : the store has stopped.
 	Stopped
+	// Retired : the peer has contradicted its leader, and waits to be replaced.
+	Retired
 	// NumReasons is the number of reasons.
 	NumReasons
 )
@@ -54,7 +56,7 @@ var reasonNames = [NumReasons]string{
 	StalePeer: "stale_peer", StaleEpoch: "stale_epoch", BadMessage: "bad_message", BadEntry: "bad_entry",
 	NewerEntry: "newer_entry", UnknownSender: "unknown_sender", Uninitialized: "uninitialized",
 	Installing: "installing", BadSnapshot: "bad_snapshot", Overlap: "overlap", SplitPending: "split_pending",
-	TooMany: "too_many", Stopped: "stopped",
+	TooMany: "too_many", Stopped: "stopped", Retired: "retired",
 }
 
 // String returns the reason's name in metrics.

@@ -42,6 +42,7 @@ type Replica struct {
 	leadTerm uint64 // the term in which this peer led in the last turn; 0 if it did not lead
 	tickedAt time.Duration
 	replayTo uint64 // the commit index when the peer was opened
+	commit   uint64 // the commit index that was last written to the log
 
 	proposals proposalQueue
 	queue     applyQueue // empty without Config.AsyncApply
@@ -49,6 +50,7 @@ type Replica struct {
 	compact   compaction
 	install   installation
 	removed   *removal // nil unless the peer knows that it was removed
+	retired   error    // why the peer has retired, or nil: see retire.go
 	silence   silence
 	followers followers
 	idle      idleness
@@ -110,7 +112,7 @@ func (r *Replica) start(state raftlog.State) error {
 		return err
 	}
 	r.compact.bytes = r.cfg.Log.Bytes(r.id)
-	r.replayTo = state.Hard.Commit
+	r.replayTo, r.commit = state.Hard.Commit, state.Hard.Commit
 	if err := r.checkOpened(&state); err != nil {
 		return err
 	}
@@ -168,7 +170,9 @@ func (r *Replica) Initialized() bool { return len(r.region.Peers) > 0 }
 // Tick advances time by one tick, which was due at the given time.
 func (r *Replica) Tick(at time.Duration) {
 	r.tickedAt = at
-	r.node.Tick()
+	if r.retired == nil {
+		r.node.Tick()
+	}
 	if r.merge.source == nil { // a frozen region sends no snapshot, so a peer that lacks PrepareMerge needs the log
 		r.tickCompaction()
 	}

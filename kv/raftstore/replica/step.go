@@ -19,6 +19,9 @@ func (r *Replica) Step(m *Message) error {
 		return err
 	}
 	r.peers.insert(m.From)
+	if contradiction := r.checkHeartbeat(&m.Raft); contradiction != nil {
+		return r.retire(m.Raft, contradiction)
+	}
 	if err := r.convertStepError(r.node.Step(m.Raft)); err != nil {
 		return err
 	}
@@ -29,6 +32,7 @@ func (r *Replica) Step(m *Message) error {
 // checkMessage returns a RefusedError for, in this order,
 //
 //   - a message addressed to another peer (StalePeer);
+//   - any message to a peer that has retired (Retired);
 //   - a message whose region, sender or receiver differs from its raft message (BadMessage);
 //   - a message from a member that doesn't come from that member's store (comesFromItsStore; BadMessage);
 //   - a type that peers don't send to each other (isPeerMessage; BadMessage);
@@ -39,6 +43,8 @@ func (r *Replica) checkMessage(m *Message) error {
 	switch {
 	case m.To.ID != r.peer.ID:
 		return refuse(StalePeer, fmt.Errorf("it is for peer %v, this is peer %v", m.To, r.peer))
+	case r.retired != nil:
+		return refuse(Retired, r.retired)
 	case m.Raft.From != m.From.ID || m.Raft.To != m.To.ID || m.RegionID != r.id:
 		return refuse(BadMessage, errors.New("region, sender or receiver differ from the raft message"))
 	case !r.comesFromItsStore(m.From):

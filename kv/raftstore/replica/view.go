@@ -61,7 +61,7 @@ func (r *Replica) view() View {
 		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(), Committed: r.node.HardState().Commit,
 		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
 		Down: r.followers.down, Pending: r.pendingPeers(),
-		Leaderless: r.Leaderless(), Learners: r.conf.Learners, Joint: r.joint(),
+		Leaderless: r.Leaderless(), Retired: r.retired, Learners: r.conf.Learners, Joint: r.joint(),
 	}
 }
 
@@ -113,5 +113,6 @@ func sameView(a, b *View) bool {
 	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term && a.State == b.State &&
 		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
-		a.Leaderless == b.Leaderless && slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)
+		a.Leaderless == b.Leaderless && a.Retired == b.Retired &&
+		slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)
 }

@@ -28,6 +28,9 @@ type Work struct {
 	// a promise. If it is empty, nothing is written.
 	Log        raftlog.Batch
 	Durability engine.Durability
+	// CommitsChange says that Log may have the commit of a membership change. All later effects rely
+	// on its sync, so that sync must not run in the background.
+	CommitsChange bool
 
 	// Deferred are promises: votes and acknowledgements. They are sent once Log is written with its Durability.
 	Deferred []Message
@@ -108,6 +111,8 @@ type View struct {
 	// Leaderless: the peer has been without a leader for a long time. It may have been removed: ask the scheduler, and report the
 	// region's newest state (event CurrentRegion of package store).
 	Leaderless bool
+	// Retired says why the peer has stopped working and must be replaced, or is nil.
+	Retired error
 	// Removed : the peer was removed from the region. This is its last view.
 	Removed bool
 }

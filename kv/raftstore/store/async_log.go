@@ -69,11 +69,12 @@ func (s *Store) delayPromises(w *replica.Work) {
 
 // mustSyncInLoop reports whether a turn must wait for its sync. That is rare:
 //
-//   - Effects other than promises depend on the sync: the records of new regions, the installation of a snapshot, or a view with a
-//     new term.
+//   - Effects other than promises depend on the sync: the records of new regions, the installation of a snapshot, a view with a
+//     new term, or the commit of a membership change.
 //   - The running sync hangs. Then the loop must hang, too, or writes would pile up in memory.
 func (s *Store) mustSyncInLoop(w *replica.Work) bool {
-	return len(w.Created) > 0 || len(w.Installs) > 0 || slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) || s.syncHangs()
+	return len(w.Created) > 0 || len(w.Installs) > 0 || w.CommitsChange ||
+		slices.ContainsFunc(s.turn.processed, (*peer).TermChanged) || s.syncHangs()
 }
 
 // syncHangs reports whether the running sync has taken an election timeout.

@@ -189,48 +189,27 @@ func (s *Store) currentRegion(current *region.Region) {
 	if p == nil {
 		return
 	}
-	p.unknown = false
+	p.unknown, p.replaced = false, false
 	if p.RemovedFrom(*current) {
 		s.removeStale(p)
 	}
 }
 
-// unknownRegion destroys a peer in the next turn if its region was merged into another one (ReplacedBy). The peer stays while
-// another peer of this store may still need its data, to apply that merge. That includes a peer without data, whose first snapshot may be
-// older than the merge. It doesn't include a peer that has a newer snapshot on offer, and waits for these very keys (blockedBy).
+// unknownRegion handles the scheduler's word that other regions hold the keys of a peer's region.
+// If that region was merged away (ReplacedBy), the peer is destroyed in the next turn, unless a
+// holder has a peer here. That one gets the keys by the merge, or by a snapshot (offerSnapshot).
+//
+// The target of the merge may be another peer here, and lag. It asks for a snapshot (resumeMerge).
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
 		return
 	}
-	p.unknown = true
-	needed := func(holder region.Region) bool {
-		other := s.peer(holder.ID)
-		return other != nil && other.blockedBy != p.RegionID() || s.lacksSplit(p, &holder)
-	}
-	if p.ReplacedBy(e.Holders) && !s.targetMayCommit(p.Merging()) && !slices.ContainsFunc(e.Holders, needed) {
+	p.unknown, p.replaced = true, p.ReplacedBy(e.Holders)
+	hasPeer := func(holder region.Region) bool { return s.peer(holder.ID) != nil }
+	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) {
 		s.removeStale(p)
 	}
-}
-
-// targetMayCommit reports whether this store has a peer of a merge's target that is not past the epoch of the merge. m may be nil.
-func (s *Store) targetMayCommit(m *replica.Merging) bool {
-	if m == nil {
-		return false
-	}
-	target := s.peer(m.Target)
-	return target != nil && !m.TargetEpoch.OlderThan(target.Region().Epoch)
-}
-
-// lacksSplit reports whether holder, a region that has keys of p, may have been split off from the target after the merge, while
-// the target's peer here has applied neither the merge nor the split. It assumes so if a local peer other than p, whose region still
-// exists, may lag. That holds even if holder has left this store: the target's peer must apply the merge all the same. Then only
-// peers that wait for no keys count, so that two stale peers don't keep each other.
-func (s *Store) lacksSplit(p *peer, holder *region.Region) bool {
-	_, member := holder.PeerOn(s.cfg.StoreID)
-	return slices.ContainsFunc(s.peers, func(o *peer) bool {
-		return o != p && !o.unknown && o.MayLag() && (o.blockedBy == 0 || member && o.blockedBy != p.RegionID())
-	})
 }
 
 // removeStale makes the next turn destroy a peer that another store or the scheduler has proved to be removed.

@@ -54,7 +54,15 @@ func (s *Store) advanceMerges() {
 		if p.Merging() == nil {
 			continue
 		}
-		if err := s.advanceMerge(p); err != nil {
+		target, err := s.lastRegion(p.Merging().Target)
+		switch {
+		case err != nil:
+		case p.Merging().MayBeForgottenBy(&target):
+			p.PassLeadership() // this store can't tell whether a rollback is safe
+		default:
+			err = s.advanceMerge(p)
+		}
+		if err != nil {
 			s.fail(err)
 		}
 	}
@@ -105,17 +113,19 @@ func (s *Store) advanceMerge(p *peer) error {
 // resumeMerge queues the source for which the target p waits, and then p. If the source has nothing to do yet, a later tick tries
 // again.
 //
-// The source's peer may have been destroyed too early (unknownRegion), because the target had changed much since. Then the target's peer
-// will never have the data, and is destroyed, too.
+// If this store no longer has the source, p can never apply the merge, and asks for a snapshot.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
 	if id == 0 {
+		p.RequestSnapshot(false)
 		return
 	}
-	switch source := s.slot(id); {
-	case source.peer == nil && !source.pending() && source.removed != 0:
-		s.removeStale(p)
-	case source.peer != nil && source.peer.HasReady():
+	source := s.slot(id)
+	if source.peer == nil || source.peer.Retired() {
+		p.RequestSnapshot(!source.pending())
+		return
+	}
+	if source.peer.HasReady() {
 		s.enqueue(source.peer)
 		s.enqueue(p)
 	}
@@ -138,6 +148,11 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 
 // removeMerged ends the peers of the regions that were merged into the region of p, after p's Ready.
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
+	version := p.Region().Epoch.Version
+	if version == p.mergedSeen {
+		return
+	}
+	p.mergedSeen = version
 	for _, id := range p.Region().Merged {
 		switch sl := s.slot(id); {
 		case sl.peer == nil:

@@ -209,8 +209,8 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 		return err
 	}
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, header.Region.Merged...); found {
-		if p := s.peer(header.RegionID); p != nil && s.peer(other).Region().Epoch.Version < header.Region.Epoch.Version {
-			p.blockedBy = other
+		if old := s.peer(other); old.replaced && old.Region().Epoch.Version < header.Region.Epoch.Version {
+			s.removeStale(old) // the next snapshot finds the keys free
 		}
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
 	}

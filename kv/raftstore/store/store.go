@@ -119,7 +119,8 @@ type peer struct {
 	syncWanted  bool   // in dataSync.waiting or dataSync.covered
 	applyWanted bool   // in asyncApply.waiting
 	unknown     bool   // the scheduler doesn't know its region
-	blockedBy   uint64 // the older region whose keys made the store refuse its last snapshot; 0: none
+	replaced    bool   // the scheduler knows newer regions for all of its keys
+	mergedSeen  uint64 // the Version of its region at which removeMerged has last looked
 
 	awake       bool   // in Store.awake
 	position    int    // its index in Store.awake

@@ -32,7 +32,7 @@ func TestVersionIsHigherThanBoth(t *testing.T) {
 }
 
 func TestTargetNamesMergedRegions(t *testing.T) {
-	for _, earlier := range []int{1, 63} {
+	for _, earlier := range []int{1, 1023, 1024} {
 		c, s := newFollower(t, covered, 2)
 		var ids []uint64
 		for i := range uint64(earlier) {
@@ -41,10 +41,18 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Merged = ids })
 		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
 		commit(s, 2, takeOver(6))
-		want, got := append(ids, 50, 1), record(s, 2).Region.Merged
-		want = want[max(0, len(want)-64):]
-		c.Check(slices.Equal(got, want), fmt.Sprint("the record of region 2 has Merged ", want), "%v", got)
+		want, got := slices.Concat([]uint64{50}, ids, []uint64{1}), record(s, 2).Region.Merged
+		want = want[max(0, len(want)-1024):]
+		c.Check(slices.Equal(got, want), "the record of region 2 has Merged "+shortList(want), "%s", shortList(got))
 	}
+}
+
+// shortList formats a list of ids, without the middle of a long one.
+func shortList(ids []uint64) string {
+	if len(ids) <= 6 {
+		return fmt.Sprint(ids)
+	}
+	return fmt.Sprintf("%v, %d more, %v", ids[:3], len(ids)-6, ids[len(ids)-3:])
 }
 
 func TestSourceLeavesOnlyTombstone(t *testing.T) {

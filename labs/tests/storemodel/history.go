@@ -263,7 +263,7 @@ func (n *node) applyMerge(s *state, source *history) bool {
 		s.Range.End = from.Range.End
 	}
 	s.Epoch.Version = max(s.Epoch.Version, from.Epoch.Version) + 1
-	s.Merged = slices.Concat(s.Merged, from.Merged, []uint64{from.ID})
+	s.Merged = slices.Concat(from.Merged, s.Merged, []uint64{from.ID})
 	return true
 }
 

@@ -1,0 +1,67 @@
+// Replicas that contradict their leader.
+//
+// Raft assumes that a disk keeps what it has synced. If a disk lies, or a person puts an old copy
+// of a directory in place, the log lacks entries that the leader has counted on. Nothing that such
+// a replica says can be trusted, so it is not repaired in place. It retires: it sends nothing,
+// votes for no candidate, and serves no request. Its view says so, and the scheduler replaces it.
+// It keeps its data until then.
+//
+// A replica can notice the loss only when a heartbeat arrives. Until then it votes, and that vote
+// may cost a committed write, as in etcd and TiKV. A restart begins that time anew.
+
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"tinykv/raft"
+)
+
+// addCommitTerm puts the term of the entry at Commit into the LogTerm of each heartbeat. A receiver
+// that has lost a write may hold another entry at that index, and must not commit it. If the term
+// can't be read, the heartbeat commits nothing.
+func (r *Replica) addCommitTerm(messages []Message) {
+	for i := range messages {
+		m := &messages[i].Raft
+		if m.Type != raft.MsgHeartbeat {
+			continue
+		}
+		term, err := r.node.TermOf(m.Commit)
+		if err != nil {
+			m.Commit = 0
+			continue
+		}
+		m.LogTerm = term
+	}
+}
+
+// checkHeartbeat returns an error if m is a heartbeat that names an entry which this log lacks. The
+// leader names only entries that this peer has acknowledged.
+func (r *Replica) checkHeartbeat(m *raft.Message) error {
+	if m.Type != raft.MsgHeartbeat || m.Term < r.node.Term() || m.LogTerm == 0 {
+		return nil
+	}
+	term, err := r.node.TermOf(m.Commit)
+	switch {
+	case errors.Is(err, raft.ErrUnavailable):
+		return fmt.Errorf("it has acknowledged entry %d, but its log ends at %d", m.Commit, r.node.LastIndex())
+	case err == nil && term != m.LogTerm:
+		return fmt.Errorf("its entry %d has term %d, but the leader's has term %d", m.Commit, term, m.LogTerm)
+	}
+	return nil
+}
+
+// retire handles a heartbeat that contradicts this log. Raft gets the heartbeat without its commit
+// index, so that it refuses a false sender, and so that a leader or candidate steps down.
+func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
+	heartbeat.Commit = 0
+	if err := r.convertStepError(r.node.Step(heartbeat)); err != nil {
+		return err
+	}
+	r.retired = contradiction
+	return nil
+}
+
+// Retired reports whether this peer has contradicted its leader.
+func (r *Replica) Retired() bool { return r.retired != nil }

@@ -1,0 +1,98 @@
+// Members that disappear although the region needs them.
+
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// The guide says that a region of three voters has no such limit.
+func TestThreeVotersSurviveAPowerFailureAndTheLossOfOneStore(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 4})
+	s1 := c.Elect(1)
+	c.MustSucceed(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 4)))
+	c.Tick(6000) // ten idle minutes
+	for _, s := range c.Stores {
+		s.Crash(storetest.LoseUnsynced)
+	}
+	for _, id := range []uint64{1, 2, 4} { // store 3 doesn't come back
+		c.Store(id).Start()
+	}
+	c.Tick(600)
+	assert.True(t, s1.Leads() || c.Store(2).Leads(), "two of the three voters run; store 1 believes in %v", s1.View().Region.Peers)
+}
+
+// Seed 3394 again. The store catches up slowly: heartbeats arrive before the appends do.
+func slowCatchUp(m *replica.Message) storetest.Delivery {
+	if m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
+		return storetest.Drop
+	}
+	return storetest.Deliver
+}
+
+func TestSourceStaysForATargetThatASplitWillCreate(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2})
+	s1, s3 := c.Elect(1), c.Store(3)
+	c.Isolate(s3)
+	c.MustSucceed(s1.Split(1, "a5")) // 3: [a5, b)
+	c.Tick(5)
+	c.Heal()
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 2 {
+			return storetest.Deliver
+		}
+		return slowCatchUp(m)
+	}
+	c.MustSucceed(s1.Merge(2, 3))
+	c.Tick(120)
+	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(3)}})
+	c.Run()
+	c.Heal()
+	c.Tick(300)
+	assert.False(t, s3.View(3).Removed, "a member has destroyed itself; the leader calls these peers down: %v", s1.View(3).Down)
+}
+
+// As etcd's issue 12359. Store 3 knows that the learner on store 4 has been promoted, and needs its vote. The learner has a longer log,
+// and doesn't know. Store 2 is behind. Then the leader fails for good.
+func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
+	for _, change := range []string{"a move", "a promotion"} {
+		t.Run(change, func(t *testing.T) {
+			c := storetest.New(t, storetest.Options{Spares: 1})
+			s1, learner := c.Elect(1), storetest.Peer(1, 4)
+			c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, learner))
+			c.Tick(30)
+			at := s1.Applied().Index + 1
+			c.Network = func(m *replica.Message) storetest.Delivery {
+				beyond := len(m.Raft.Entries) > 0 && m.Raft.Entries[len(m.Raft.Entries)-1].Index > at
+				if to := m.To.StoreID; to == 2 || to == 3 && beyond || to == 4 && m.Raft.Commit >= at {
+					return storetest.Drop
+				}
+				return storetest.Deliver
+			}
+			if change == "a move" {
+				s1.ReplaceVoter(3, 4)
+			} else {
+				s1.ChangePeer(raft.ConfChangeAddNode, learner)
+			}
+			s1.Turn()
+			s1.FinishTurn()
+			s1.Put("a", "1")
+			c.Run()
+			c.Tick(2) // a heartbeat tells store 3 the commit index
+			require.Equal(t, at, c.Store(3).Applied().Index)
+			s1.Crash(storetest.KeepAll)
+			c.Heal()
+			c.Tick(3000)
+			assert.True(t, c.Store(2).Leads() || c.Store(3).Leads() || c.Store(4).Leads(), "three of four stores run, and reach each other:\n%s", c)
+		})
+	}
+}
