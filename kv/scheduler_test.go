@@ -74,7 +74,7 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 		}, stepLimit, 50*time.Millisecond, log)
 	}
 	require.NoError(t, c.StopScheduler())
-	lost := server.Recovery{ClusterID: old.Scheduler().ClusterID(), After: time.Now().Add(time.Minute)}
+	lost := server.Recovery{ClusterID: old.Scheduler().ClusterID()}
 	require.NoError(t, c.RecoverScheduler(lost))
 
 	for _, kv := range []client.Raw{connect(t, c.SchedulerAddr()), old.Raw()} {

@@ -33,9 +33,6 @@ import (
 const (
 	// closeTimeout limits how long calls in flight may take at shutdown.
 	closeTimeout = 5 * time.Second
-	// clockMargin is how far the lost scheduler's clock may have been ahead of this one. Until it has passed, the physical part
-	// of timestamps hardly advances.
-	clockMargin = time.Minute
 )
 
 type options struct {
@@ -43,7 +40,6 @@ type options struct {
 	listen         urlFlag
 	certificates   security.Files
 	recoverCluster uint64
-	recoverAfter   time.Time
 }
 
 func main() {
@@ -80,9 +76,6 @@ func newCommand() *cobra.Command {
 			if o.recoverCluster != 0 && strings.Contains(o.InitialCluster, ",") {
 				return errors.New("--recover-cluster continues with one scheduler: leave out --initial-cluster, and add the others afterwards")
 			}
-			if !o.recoverAfter.IsZero() && o.recoverCluster == 0 {
-				return errors.New("--recover-after has no effect without --recover-cluster ID")
-			}
 			var err error
 			if o.TLS, err = o.certificates.Load(); err != nil {
 				return err
@@ -114,9 +107,6 @@ func newCommand() *cobra.Command {
 	flags.AddFlagSet(server.BalanceFlags(&o.Balance))
 	flags.Uint64Var(&o.recoverCluster, "recover-cluster", 0,
 		"`ID` of a cluster whose scheduler has lost its data; this one continues it")
-	flags.TimeVar(&o.recoverAfter, "recover-after", time.Time{}, []string{time.RFC3339},
-		"with --recover-cluster: a `TIME` such as 2030-01-31T12:00:00Z, later than the lost scheduler's clock has ever been; "+
-			"needed only if that clock was ahead by more than a minute")
 	return cmd
 }
 
@@ -157,10 +147,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return fmt.Errorf("%w: set --advertise-client-urls", err)
 	}
 	if o.recoverCluster != 0 {
-		o.Recover = &server.Recovery{ClusterID: o.recoverCluster, After: time.Now().Add(clockMargin)}
-		if o.recoverAfter.After(o.Recover.After) {
-			o.Recover.After = o.recoverAfter
-		}
+		o.Recover = &server.Recovery{ClusterID: o.recoverCluster}
 	}
 	prometheus.MustRegister(o.TLS.Metrics()...) // /metrics has the default registry
 	n, err := node.Start(ctx, o.Config)

@@ -400,7 +400,6 @@ func TestStartErrors(t *testing.T) {
 		"even number":     {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
 		"impatient":       {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},
 		"foreign":         {[]string{"--data-dir", foreign, "--listen-client-urls", anyPort}, "thesis.tex"},
-		"recover what?":   {[]string{"--data-dir", untouched, "--recover-after", "2030-01-31T12:00:00Z"}, "--recover-cluster"},
 		"recover several": {[]string{"--data-dir", untouched, "--recover-cluster", "1", "--listen-peer-urls", anyPort,
 			"--initial-cluster", "a=http://127.0.0.1:1,b=http://127.0.0.1:2"}, "with one scheduler"},
 		"unknown flag":      {[]string{"--datadir", untouched}, "unknown flag"},

@@ -17,6 +17,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/server"
 	"tinykv/scheduler/client"
 )
@@ -74,6 +75,7 @@ func (h *selfHealth) read() (own client.Health, disk diskProbe) {
 func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
 	n.addCheck(n.checkDamage)
+	n.addCheck(func() *client.Problem { return checkRetired(s.Views()) })
 	n.addCheck(whileCounting(n.limit.Refused, client.Problem{Kind: "too-many-connections",
 		What: "it refuses connections, to keep file descriptors for its files", Remedy: "close connections, or raise the limit (ulimit -n)"}))
 	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: "overloaded",
@@ -180,6 +182,33 @@ func (n *Node) checkDamage() *client.Problem {
 		p.Remedy = "restore a backup"
 	}
 	return p
+}
+
+// maxRetiredReported keeps a heartbeat small. Other retired replicas follow when these are replaced.
+const maxRetiredReported = 64
+
+// retiredReplicas returns the first replicas that have contradicted their leader.
+func retiredReplicas(views []replica.View) (retired []*replica.View) {
+	for i := range views {
+		if views[i].Retired != nil && len(retired) < maxRetiredReported {
+			retired = append(retired, &views[i])
+		}
+	}
+	return retired
+}
+
+func checkRetired(views []replica.View) *client.Problem {
+	retired := retiredReplicas(views)
+	if len(retired) == 0 {
+		return nil
+	}
+	return &client.Problem{
+		Kind: "retired-peer", Critical: true,
+		What: fmt.Sprintf("its replica of region %d contradicts the leader, and has retired: %v",
+			retired[0].Region.ID, retired[0].Retired),
+		Remedy: "the scheduler replaces such replicas. A disk has lost a synced write, or a directory is an old copy: " +
+			"check the disks of the region",
+	}
 }
 
 // healthz responds with the problems of this store as text. The status is 503 if one is critical.

@@ -50,11 +50,15 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		sent     time.Time
 		failures uint64
 		lastErr  error
+		search   highestSearch
 	)
+	defer search.wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
-		if time.Since(sent) < heartbeatInterval && failures == m.failures.Load() && stats.RegionCount == last.RegionCount &&
-			slices.EqualFunc(stats.Problems, last.Problems, client.Problem.Continues) {
+		stats.HighestMillis = search.take()
+		if time.Since(sent) < heartbeatInterval && failures == m.failures.Load() && !hasNews(&stats, &last) {
 			continue
 		}
 		last, sent, failures = stats, time.Now(), m.failures.Load()
@@ -72,17 +76,35 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		}
 		lastErr = err
 		n.self.update(func(h *selfHealth) { h.scheduler = health })
+		if health.Has(client.Recovering) {
+			search.start(ctx, m, s)
+		} else if err == nil && stats.HighestMillis == 0 {
+			_, _ = m.timestamp(ctx) // for highestMillis: clients may get timestamps that no store ever sees
+		}
 	}
 	return nil
 }
 
+// hasNews reports whether the scheduler should get stats before the next regular heartbeat.
+func hasNews(stats, last *client.StoreStats) bool {
+	return stats.RegionCount != last.RegionCount || stats.HighestMillis != 0 ||
+		!slices.Equal(stats.Retired, last.Retired) ||
+		!slices.EqualFunc(stats.Problems, last.Problems, client.Problem.Continues)
+}
+
 func (n *Node) storeStats(s storage) client.StoreStats {
 	problems, disk := n.self.read()
+	views := s.Views()
+	var retired []uint64
+	for _, v := range retiredReplicas(views) {
+		retired = append(retired, v.Peer.ID)
+	}
 	return client.StoreStats{
-		StoreID: n.StoreID(), RegionCount: uint32(len(s.Views())), Capacity: disk.capacity, Available: disk.available, UsedSize: disk.used,
+		StoreID: n.StoreID(), RegionCount: uint32(len(views)), Capacity: disk.capacity, Available: disk.available, UsedSize: disk.used,
 		Busy: problems.Has(client.StuckDisk),
 		StoreReport: client.StoreReport{
 			Problems: problems, ClockMillis: time.Now().UnixMilli(), MaxRegionBytes: n.cfg.RegionMaxSize, MaxRegionKeys: n.cfg.RegionMaxKeys,
+			Retired: retired, HighestID: max(n.StoreID(), highestID(views)),
 		},
 	}
 }
@@ -99,6 +121,7 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 		return nil, err
 	}
 	m.failures.Add(1)
+	stats.HighestMillis = 0 // another scheduler has asked for it, and may have granted timestamps since
 	return m.scheduler.StoreHeartbeat(ctx, stats)
 }
 

@@ -59,6 +59,7 @@ type registration struct {
 
 	// failures counts the heartbeats that have failed. After one, the scheduler may have lost everything, so all is reported again.
 	failures atomic.Uint64
+	last     atomic.Pointer[lastTimestamp] // nil until the first one
 
 	mu        sync.Mutex // guards all below
 	addresses map[uint64]string
@@ -213,6 +214,9 @@ func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	ts, err := m.scheduler.Timestamp(ctx)
+	if err == nil {
+		m.last.Store(&lastTimestamp{ts.Physical, time.Now()})
+	}
 	return ts.Uint64(), err
 }
 

@@ -70,12 +70,13 @@ type virtualCluster struct {
 	machines []*machine
 	running  sync.WaitGroup // all goroutines of the test; they end with ctx
 
+	clockError atomic.Int64 // how far the scheduler's clock is ahead, as a time.Duration
+
 	log     *slog.Logger
 	logText bytes.Buffer // of all processes; guarded by the handler of log
 
 	mu               sync.Mutex // guards all below
 	schedulerOptions scheduler.Options
-	timestampsBelow  time.Time // how far recoveries and restarts have moved the timestamps ahead
 	scheduler        *scheduler.Server
 	schedulerSockets *sockets
 }
@@ -140,6 +141,9 @@ func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 func (c *virtualCluster) startScheduler() {
 	sockets, opts := c.network.newSockets(schedulerIP), c.schedulerOptions
 	opts.Logger, opts.DialOptions = c.log.With("process", "scheduler"), sockets.dialOptions()
+	if opts.Now == nil {
+		opts.Now = func() time.Time { return time.Now().Add(time.Duration(c.clockError.Load())) }
+	}
 	lis, err := sockets.listen("tcp", schedulerAddr)
 	require.NoError(c.t, err)
 	s, err := scheduler.New(context.Background(), opts)
@@ -148,7 +152,6 @@ func (c *virtualCluster) startScheduler() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.scheduler, c.schedulerSockets, c.schedulerOptions.Recover = s, sockets, nil
-	c.timestampsBelow = c.timestampsBelow.Add(4 * time.Second) // each start skips the window that its predecessor has saved
 }
 
 func (c *virtualCluster) stopScheduler() {
@@ -162,10 +165,7 @@ func (c *virtualCluster) stopScheduler() {
 func (c *virtualCluster) loseSchedulerRecords() {
 	c.stopScheduler()
 	c.schedulerOptions.Member = scheduler.NewMemory("http://" + schedulerAddr)
-	if byDefault := time.Now().Add(time.Minute); c.timestampsBelow.Before(byDefault) { // otherwise it takes --recover-after
-		c.timestampsBelow = byDefault
-	}
-	c.schedulerOptions.Recover = &scheduler.Recovery{ClusterID: c.scheduler.ClusterID(), After: c.timestampsBelow}
+	c.schedulerOptions.Recover = &scheduler.Recovery{ClusterID: c.scheduler.ClusterID()}
 }
 
 func (c *virtualCluster) currentScheduler() *scheduler.Server {

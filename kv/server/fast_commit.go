@@ -70,10 +70,7 @@ func (s *Server) prewrite(ctx context.Context, rc *kvrpcpb.Context, req txn.Prew
 		}
 		defer end()
 	}
-	var allocate func() (uint64, error)
-	if s.timestamp != nil {
-		allocate = func() (uint64, error) { return s.timestamp(ctx) }
-	}
+	allocate := s.allocator(ctx)
 	err = s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		l := txn.Leadership{RegionID: rc.GetRegionId(), Term: termOf(snap), Version: rc.GetRegionEpoch().GetVersion()}
 		result, batch, err = s.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
@@ -82,4 +79,12 @@ func (s *Server) prewrite(ctx context.Context, rc *kvrpcpb.Context, req txn.Prew
 		return batch, err
 	})
 	return result, err
+}
+
+// allocator returns a function that gets a timestamp from the scheduler, or nil without a scheduler.
+func (s *Server) allocator(ctx context.Context) func() (uint64, error) {
+	if s.timestamp == nil {
+		return nil
+	}
+	return func() (uint64, error) { return s.timestamp(ctx) }
 }

@@ -20,7 +20,9 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 	if s.rawOnly {
 		return errRawOnly
 	}
-	s.timestamps.Observe(access)
+	if err := s.timestamps.Admit(access, s.allocator(ctx)); err != nil {
+		return err
+	}
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err

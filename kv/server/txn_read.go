@@ -131,7 +131,9 @@ func (s *Server) readPairs(
 func (s *Server) readWith(
 	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f func(engine.Snapshot) error,
 ) error {
-	s.timestamps.Observe(access)
+	if err := s.timestamps.Admit(access, s.allocator(ctx)); err != nil {
+		return err
+	}
 	if err := s.fastCommits.await(ctx, keys); err != nil {
 		return err
 	}

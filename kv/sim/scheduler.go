@@ -29,6 +29,7 @@ type scheduler struct {
 	patrols  bool // the balancer starts operators by itself
 
 	oracle      *tso.Oracle
+	clock       tso.Clock
 	savedBound  int64         // of the timestamps
 	clockOffset time.Duration // of the machine on which the scheduler runs
 }
@@ -75,7 +76,7 @@ func (s *scheduler) millis() int64 { return began + s.c.now.Milliseconds() }
 
 // timestamp allocates a timestamp.
 func (s *scheduler) timestamp() (ts uint64) {
-	now := s.millis() + s.clockOffset.Milliseconds()
+	now := s.clock.Now(s.millis()+s.clockOffset.Milliseconds(), s.c.now.Milliseconds())
 	for effects := s.oracle.Request(now, 0, 1); len(effects) > 0; {
 		var following []tso.Effect
 		for _, e := range effects {
@@ -99,6 +100,8 @@ func (s *scheduler) timestamp() (ts uint64) {
 func (s *scheduler) changeLeader(chance uint64) {
 	s.c.cover("scheduler changes")
 	s.oracle = tso.New(s.savedBound, tso.Options{})
+	s.clock = tso.Clock{}
+	s.clock.Advance(s.savedBound, s.c.now.Milliseconds())
 	s.clockOffset = time.Duration(chance%uint64(20*tick)) - 10*tick
 }
 

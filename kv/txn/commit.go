@@ -15,7 +15,8 @@ import (
 //
 // It may arrive again: keys on which the transaction is committed stay as they are.
 //
-// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless 0 < startTS < commitTS <= MaxTimestamp;
+// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless 0 < startTS < commitTS <= MaxTimestamp,
+// or if another transaction has committed a key at commitTS;
 // ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
 func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
@@ -81,16 +82,24 @@ func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }
 
-// extendCommit completes the record of a lock that Percolator doesn't have, before it is written at commitTS. Errors come from the reader.
+// extendCommit completes write, the record of a lock, before it is written at commitTS. The key may
+// have a record there already. A rollback record becomes a flag of write: a timestamp that a store
+// has chosen may be the start of another transaction. A commit record must stay.
+//
+// Errors: ErrBadTimestamp if another transaction has committed the key at commitTS; any error of
+// the reader.
 func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS uint64, write *mvcc.Write) error {
 	if lock.Kind == mvcc.KindPessimistic { // the client forgot to release it, and it changes nothing
 		write.Kind = mvcc.KindLock
 	}
-	if lock.AsyncCommit {
-		// Its timestamp isn't from the scheduler, so another transaction may have begun at it, and have a rollback record there.
-		other, found, err := reader.At(key, commitTS)
-		write.OverlappedRollback = found && other.Kind == mvcc.KindRollback
+	other, found, err := reader.At(key, commitTS)
+	if err != nil || !found {
 		return err
 	}
+	if other.Kind != mvcc.KindRollback {
+		return fmt.Errorf("%w: transaction %d can't commit at %d, where transaction %d has committed: get a new timestamp",
+			ErrBadTimestamp, lock.StartTS, commitTS, other.StartTS)
+	}
+	write.OverlappedRollback = true
 	return nil
 }

@@ -6,7 +6,7 @@
 //
 // The server and the simulators call the same methods, in this order:
 //
-//	Timestamps.Observe ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
+//	Timestamps.Admit ──► latches ──► snapshot ──► Timestamps.Run ──► the command ──► write
 
 package txn
 
@@ -68,6 +68,7 @@ type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit
 	safePoint atomic.Uint64 // see SetSafePoint
 	allocated atomic.Uint64 // the highest timestamp that this store has got from the scheduler
+	unchecked atomic.Uint64 // the highest timestamp that Admit has accepted because the scheduler didn't answer
 	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
 }
 
@@ -81,13 +82,43 @@ func raise(v *atomic.Uint64, ts uint64) {
 	}
 }
 
-// Observe keeps later fast commits above a command. Call it before the command takes its snapshot. A read at Latest has no effect.
-func (t *Timestamps) Observe(a Access) {
-	for _, ts := range [...]uint64{a.StartTS, a.readTS} {
-		if ts <= MaxTimestamp {
-			raise(&t.maxReadTS, ts)
+// maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. A busy store asks
+// the scheduler once in this time. One wrong client can turn fast commits off for as long.
+const maxFutureMillis = 60_000
+
+// Admit calls Observe, unless the command is far in the future: the store could then make no fast
+// commit until that time. allocate returns a timestamp of the scheduler. If allocate is nil or
+// fails, the command is admitted, because a store serves without the scheduler.
+// Error: ErrBadTimestamp.
+func (t *Timestamps) Admit(a Access, allocate func() (uint64, error)) error {
+	const margin = maxFutureMillis << 18
+	ts := a.highest()
+	if allocate != nil && ts > max(t.allocated.Load(), t.unchecked.Load())+margin {
+		now, err := allocate()
+		switch {
+		case err != nil:
+			raise(&t.unchecked, ts)
+		case ts > now+margin:
+			return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
+		default:
+			raise(&t.allocated, now)
 		}
 	}
+	t.Observe(a)
+	return nil
+}
+
+// Observe keeps later fast commits above a command. Call it before the command takes its snapshot. A read at Latest has no effect.
+func (t *Timestamps) Observe(a Access) { raise(&t.maxReadTS, a.highest()) }
+
+// highest returns the highest timestamp of a command. Latest doesn't count.
+func (a Access) highest() (highest uint64) {
+	for _, ts := range [...]uint64{a.StartTS, a.readTS} {
+		if ts <= MaxTimestamp {
+			highest = max(highest, ts)
+		}
+	}
+	return highest
 }
 
 // SetSafePoint passes on the scheduler's safe point, so that old transactions fail whether or not their keys had garbage. Safety

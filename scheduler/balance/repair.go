@@ -53,7 +53,8 @@ func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID)
 	peer, _ := r.Region.PeerOn(storeID)
-	return b.isFailing(c, storeID, now) || isOutOfSpace(&info.Stats) || downFor(r, peer, now) >= disconnectedAfter
+	return b.isFailing(c, storeID, now) || isOutOfSpace(&info.Stats) || isRetired(c, peer) ||
+		downFor(r, peer, now) >= disconnectedAfter
 }
 
 // hasEnded reports whether an operator is void, or can't succeed (B2). It records a timeout.
@@ -96,7 +97,7 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			o.Reason = reason
 			return o
 		case s.accepts && !all.hasSpare(r) && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now):
-			if b.failsSecondLeader(r, p) {
+			if b.failsSecondLeader(r, p) || isRetired(c, p) {
 				return all.operator(r, reason, s, nil) // an exception to B4: the new replica can only be on the same store
 			}
 			// If only a link is broken, the replica is good, and the region needs it as soon as this leader fails.
@@ -115,6 +116,12 @@ func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool 
 	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)
 }
 
+// isRetired reports whether the store of a peer says that the peer will never work again.
+func isRetired(c *cluster.Cluster, p region.Peer) bool {
+	info, _ := c.Store(p.StoreID)
+	return slices.Contains(info.Stats.Retired, p.ID)
+}
+
 // whyLeave returns why a replica must leave its store, or "".
 func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, p region.Peer, now int64) string {
 	switch t, late := b.timeouts[r.Region.ID]; {
@@ -122,6 +129,8 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 		if b.isHopeless(c, r, p.StoreID, now) || late && t.step == (Step{AddLearner, p.StoreID}) && all.hasSpare(r) {
 			return "remove a learner that doesn't catch up"
 		}
+	case isRetired(c, p):
+		return "replace a replica that contradicts its leader"
 	case downFor(r, p, now) >= b.opts.DownAfter || b.failsSecondLeader(r, p):
 		return "replace a replica that doesn't respond"
 	case all.get(p.StoreID).outOfSpace:

@@ -96,3 +96,9 @@ type SplitIDs struct {
 
 // TimestampFromUint64 converts an integer into a Timestamp.
 func TimestampFromUint64(ts uint64) Timestamp { return tso.FromUint64(ts) }
+
+// See package cluster for these constants.
+const (
+	Recovering = cluster.Recovering
+	MaxAdvance = cluster.MaxAdvance
+)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Problem is one line of the view of health. It concerns a scheduler, a store, some regions, or the replicas of some regions on a store.
@@ -114,7 +115,23 @@ type StoreReport struct {
 	ClockMillis int64  // its clock, in milliseconds since 1970; 0: unknown
 	// A region with more bytes or keys splits; 0: unknown.
 	MaxRegionBytes, MaxRegionKeys uint64
+
+	// Retired has the ids of some of its peers that have contradicted their leader, and must be replaced.
+	Retired []uint64 `json:",omitempty"`
+	// HighestID is the highest id of a store, a region or a peer that it knows.
+	HighestID uint64
+	// HighestMillis is the physical part of the highest timestamp that it knows. It is 0, except in
+	// the heartbeat that answers the problem Recovering.
+	HighestMillis int64 `json:",omitempty"`
 }
+
+// Recovering is the kind of problem of a scheduler that has lost its records. In the response to a
+// store's heartbeat, it asks for StoreReport.HighestMillis.
+const Recovering = "recovering"
+
+// MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. Timestamps never go
+// back, so a later one is taken for a mistake.
+const MaxAdvance = 10 * 365 * 24 * time.Hour
 
 // StuckDisk is the kind of problem of a store whose disk hangs.
 const StuckDisk = "stuck-disk"

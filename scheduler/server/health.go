@@ -49,6 +49,12 @@ func (s *Server) watchHealth() {
 // Options.Checks, and the error is ErrNotLeader.
 func (s *Server) Health() (cluster.Health, error) {
 	health := slices.Clone(*s.checked.Load())
+	if l, err := s.leading(); err == nil {
+		health = append(health, l.timestamps.health()...)
+		if l.recovering() {
+			health = append(health, recoveryProblem)
+		}
+	}
 	err := s.Inspect(func(state State) error {
 		health = append(health, state.Balancer.Health(state.Cluster, state.Now)...)
 		return nil
@@ -65,8 +71,9 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 }
 
 // sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out what this heartbeat may have ended:
-// the store's silence, and the problems of its previous report.
-func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo) {
+// the store's silence, and the problems of its previous report. With mustReport it adds the problem that makes the store
+// report its highest timestamp.
+func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo, mustReport bool) {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
 		return p.Store != previous.Store.ID || p.Kind == "disconnected" || p.Kind == "down" || previous.Stats.Problems.Has(p.Kind)
 	})
@@ -74,6 +81,9 @@ func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo) {
 		if len(p.Regions) > 0 { // the list may be too long for metadata
 			health[i].What, health[i].Regions = p.Subject()+": "+p.What, nil
 		}
+	}
+	if mustReport {
+		health = append(health, recoveryProblem)
 	}
 	data, _ := json.Marshal(health)
 	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data))) // an error means that this is no gRPC call

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,7 +26,7 @@ type leader struct {
 	api       cluster.API
 	log       *slog.Logger
 	metrics   *metrics
-	now       func() time.Time
+	clock     *steadyClock      // of the balancer: timeouts must not wait for a wall clock that has jumped back
 	dial      []grpc.DialOption // for calls to stores
 
 	timestamps *timestamps
@@ -40,10 +41,14 @@ type leader struct {
 	cluster  *cluster.Cluster
 	balancer *balance.Balancer
 	history  []StartedOperator
+	reported map[uint64]bool      // the stores whose highest timestamp is known, during a recovery
 	stores   map[uint64]responses // to the stores that lead regions
 
 	idsMu sync.Mutex // guards ids
 	ids   *cluster.IDs
+
+	recovered chan struct{} // closed unless a recovery waits for the stores
+	idsKnown  atomic.Bool   // false while a recovery has heard from no store
 
 	regionsChanged chan struct{} // has capacity 1: regions must be saved
 	savedRegions   map[uint64]region.Epoch
@@ -59,7 +64,7 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	}
 	switch {
 	case opts.Recover != nil:
-		err = opts.Recover.apply(found)
+		err = opts.Recover.apply(found, opts.Now())
 	case found.meta.ClusterID == 0:
 		found.meta.ClusterID = opts.ClusterID
 	}
@@ -81,17 +86,23 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
 	}
-	err = save(l, map[string]any{recordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids})
+	err = save(l, map[string]any{recordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids,
+		recordRecovering: found.recovering})
 	if err != nil {
 		return nil, err
 	}
 	s := &leader{
-		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, now: opts.Now, metrics: m, settings: found.settings,
+		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, clock: newSteadyClock(opts.Now), metrics: m, settings: found.settings,
 		dial:       opts.DialOptions,
 		timestamps: newTimestamps(l, opts, int64(found.timestamp.Bound)), safePoints: &safePoints{records: l, SafePoints: found.safePoints},
 		cluster: c, balancer: balance.New(balancing, opts.Now().UnixMilli()), stores: map[uint64]responses{},
 		ids:            cluster.NewIDs(found.ids.Bound, 0),
 		regionsChanged: make(chan struct{}, 1), savedRegions: map[uint64]region.Epoch{}, stopping: make(chan struct{}),
+	}
+	s.reported, s.recovered = map[uint64]bool{}, make(chan struct{})
+	if !found.recovering {
+		s.idsKnown.Store(true)
+		close(s.recovered)
 	}
 	for _, r := range found.regions {
 		s.savedRegions[r.ID] = r.Epoch
@@ -102,6 +113,8 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		"stores", len(c.Stores()), "regions", len(found.regions))
 	return s, nil
 }
+
+func (l *leader) now() time.Time { return l.clock.now() }
 
 // stop saves the regions, and rejects calls that wait for timestamps.
 func (l *leader) stop() error {

@@ -46,6 +46,7 @@ func (l *leader) patrol() {
 		case <-l.stopping:
 			return
 		}
+		l.maybeEndRecovery()
 		l.mu.Lock()
 		started := l.balancer.Patrol(l.cluster, l.now().UnixMilli())
 		overdue := l.balancer.Overdue(l.now().UnixMilli())

@@ -8,19 +8,19 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"time"
 
 	"tinykv/kv/region"
 	"tinykv/scheduler/cluster"
 )
 
 const (
-	recordCluster   = "cluster"   // cluster.Meta
-	recordTimestamp = "timestamp" // bound: all allocated timestamps are below it
-	recordIDs       = "ids"       // bound: all allocated ids are below it
-	recordSafePoint = "safepoint" // cluster.SafePoints
-	recordSettings  = "settings"  // Settings
-	regionPrefix    = "region/"   // region.Region, by id; about as of a second ago
+	recordCluster    = "cluster"    // cluster.Meta
+	recordTimestamp  = "timestamp"  // bound: all allocated timestamps are below it
+	recordIDs        = "ids"        // bound: all allocated ids are below it
+	recordSafePoint  = "safepoint"  // cluster.SafePoints
+	recordSettings   = "settings"   // Settings
+	recordRecovering = "recovering" // bool: see lost_records.go
+	regionPrefix     = "region/"    // region.Region, by id; about as of a second ago
 )
 
 type boundRecord struct{ Bound uint64 }
@@ -31,6 +31,7 @@ type records struct {
 	timestamp, ids boundRecord
 	safePoints     cluster.SafePoints
 	settings       Settings
+	recovering     bool
 	regions        []region.Region
 }
 
@@ -46,6 +47,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 	r := &records{}
 	fixed := map[string]any{
 		recordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints, recordSettings: &r.settings,
+		recordRecovering: &r.recovering,
 	}
 	for name, value := range values {
 		into, known := fixed[name]
@@ -95,28 +97,3 @@ func save(l Leadership, values map[string]any) error {
 }
 
 func regionRecord(id uint64) string { return regionPrefix + strconv.FormatUint(id, 10) }
-
-// Recovery continues a cluster whose scheduler has lost its records. Stores and regions are not needed: the stores report them.
-type Recovery struct {
-	ClusterID uint64
-	// After is later than every time that the clock of the lost scheduler has shown. Timestamps continue at After, and ids continue
-	// at After in milliseconds since 1970. All ids in use are smaller, unless a thousand were allocated in every second of the
-	// cluster's life.
-	After time.Time
-}
-
-// apply recovers the cluster in found. found may be empty, an old copy of the lost records, or the records of a new cluster
-// without stores.
-func (r *Recovery) apply(found *records) error {
-	if found.meta.ClusterID != r.ClusterID {
-		if len(found.meta.Stores) > 0 {
-			return invalidRecords{fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: use an empty directory",
-				r.ClusterID, found.meta.ClusterID)}
-		}
-		*found = records{meta: cluster.Meta{ClusterID: r.ClusterID}}
-	}
-	found.meta.Bootstrapped = true
-	at := uint64(r.After.UnixMilli())
-	found.timestamp.Bound, found.ids.Bound = max(at, found.timestamp.Bound), max(at, found.ids.Bound)
-	return nil
-}

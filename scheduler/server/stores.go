@@ -35,6 +35,9 @@ func (s *Server) AllocID(_ context.Context, req *pdpb.AllocIDRequest) (*pdpb.All
 
 // allocIDs allocates count consecutive ids and returns the first.
 func (l *leader) allocIDs(count uint64) (first uint64, err error) {
+	if !l.idsKnown.Load() {
+		return 0, errRecovering
+	}
 	l.idsMu.Lock()
 	defer l.idsMu.Unlock()
 	bound, mustSave, err := l.ids.Need(count)
@@ -243,13 +246,21 @@ func (s *Server) StoreHeartbeat(
 	if err != nil {
 		return nil, err
 	}
-	now, stats := l.now().UnixMilli(), toStats(req.GetStats())
+	now, lead := l.clock.read()
+	stats := toStats(req.GetStats())
 	stats.StoreReport = storeReport(ctx)
+	if stats.ClockMillis != 0 {
+		stats.ClockMillis += lead.Milliseconds() // the view of health compares it with now
+	}
 	l.mu.Lock()
 	previous, _ := l.cluster.Store(stats.StoreID) // StoreHeartbeat returns the same error
-	err = l.cluster.StoreHeartbeat(stats, now)
+	err = l.cluster.StoreHeartbeat(stats, now.UnixMilli())
 	l.mu.Unlock()
-	s.sendHealth(ctx, &previous)
+	mustReport := false
+	if err == nil {
+		mustReport, err = l.skipReported(ctx, &stats)
+	}
+	s.sendHealth(ctx, &previous, mustReport)
 	h, err := s.reply(err)
 	if err != nil {
 		return nil, err

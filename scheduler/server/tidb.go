@@ -20,9 +20,6 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// maxAdvance is how far ahead of the clock AdvanceTimestamps may go, as in PD. No lock expires until the clock has caught up.
-const maxAdvance = 24 * time.Hour
-
 // defaultGroup has the settings with which PD starts.
 var defaultGroup = &rmpb.ResourceGroup{
 	Name: "default", Mode: rmpb.GroupMode_RUMode, Priority: 8,
@@ -103,14 +100,9 @@ func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 		return err
 	}
 	millis := int64(ts / tso.MaxCount)
-	if millis > l.now().Add(maxAdvance).UnixMilli() {
-		return fmt.Errorf("%w: timestamp %d is of %s, more than %v ahead: correct it, or the clock of the scheduler",
-			cluster.ErrInvalid, ts, time.UnixMilli(millis).UTC().Format(time.DateTime), maxAdvance)
+	if millis > l.now().Add(cluster.MaxAdvance).UnixMilli() {
+		return fmt.Errorf("%w: timestamp %d is of %s, more than ten years ahead: correct it, or the clock of the scheduler",
+			cluster.ErrInvalid, ts, time.UnixMilli(millis).UTC().Format(time.DateTime))
 	}
-	for { // the oracle doesn't jump while it saves a bound
-		grant, err := l.timestamps.getAt(ctx, time.UnixMilli(millis+1), 1)
-		if err != nil || grant.Last.Physical > millis {
-			return err
-		}
-	}
+	return l.timestamps.skip(ctx, millis)
 }

@@ -4,12 +4,14 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/tso"
 )
 
@@ -17,6 +19,7 @@ import (
 type timestamps struct {
 	records Leadership
 	opts    *Options
+	clock   *steadyClock   // the physical part follows it
 	persist sync.WaitGroup // the write in flight
 
 	mu      sync.Mutex // guards the fields below; not held while writing
@@ -26,22 +29,49 @@ type timestamps struct {
 }
 
 func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
-	return &timestamps{records: records, opts: opts, oracle: tso.New(saved, tso.Options{}), waiting: map[uint64]chan<- tso.Effect{}}
+	t := &timestamps{records: records, opts: opts, clock: newSteadyClock(opts.Now), oracle: tso.New(saved, tso.Options{}),
+		waiting: map[uint64]chan<- tso.Effect{}}
+	t.clock.advance(saved)
+	return t
+}
+
+// skip makes all later timestamps greater than those of a millisecond, durably.
+func (t *timestamps) skip(ctx context.Context, millis int64) error {
+	t.clock.advance(millis + 1)
+	for { // the oracle doesn't jump while it saves a bound
+		grant, err := t.get(ctx, 1)
+		if err != nil || grant.Last.Physical > millis {
+			return err
+		}
+	}
+}
+
+// maxLead is how far timestamps may be ahead of the wall clock without a warning. Each recovery of
+// the scheduler adds a minute.
+const maxLead = 10 * time.Minute
+
+// health returns a problem if timestamps are far ahead of the wall clock.
+func (t *timestamps) health() cluster.Health {
+	_, lead := t.clock.read()
+	if lead <= maxLead {
+		return nil
+	}
+	return cluster.Health{{
+		Kind: "timestamps-ahead",
+		What: fmt.Sprintf("timestamps are %v ahead of the scheduler's clock", lead.Round(time.Minute)),
+		Remedy: "set that clock if it is behind. Timestamps can't go back: transactions work as usual, " +
+			"but programs that read the date from a timestamp are wrong by that much",
+	}}
 }
 
 // get returns count timestamps, or an error of package tso.
 func (t *timestamps) get(ctx context.Context, count uint32) (tso.Grant, error) {
-	return t.getAt(ctx, t.opts.Now(), count)
-}
-
-// getAt is get with another clock.
-func (t *timestamps) getAt(ctx context.Context, now time.Time, count uint32) (tso.Grant, error) {
 	answer := make(chan tso.Effect, 1)
 	t.mu.Lock()
 	t.nextID++
 	id := t.nextID
 	t.waiting[id] = answer
-	t.execute(t.oracle.Request(now.UnixMilli(), id, count))
+	t.execute(t.oracle.Request(t.clock.now().UnixMilli(), id, count))
 	t.mu.Unlock()
 
 	select {
@@ -88,7 +118,7 @@ func (t *timestamps) save(upTo int64) {
 		t.execute(t.oracle.PersistFailed(err))
 		return
 	}
-	t.execute(t.oracle.Persisted(t.opts.Now().UnixMilli()))
+	t.execute(t.oracle.Persisted(t.clock.now().UnixMilli()))
 }
 
 // stop rejects waiting and future requests.
@@ -107,6 +137,9 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 		l, err := s.leaderOf(req.GetHeader())
 		if err != nil {
 			return err
+		}
+		if err := l.awaitRecovery(stream.Context()); err != nil {
+			return toStatus(err)
 		}
 		start := time.Now()
 		grant, err := l.timestamps.get(stream.Context(), req.GetCount())

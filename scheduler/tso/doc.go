@@ -37,6 +37,6 @@
 // T1 requires that the previous Oracle has stopped before the next one loads the bound. With several schedulers, the
 // leader's lease guarantees that.
 //
-// The package has no timestamps per data centre (PD's "local TSO"). If the clock jumps a year ahead and back, timestamps
-// stay a year ahead.
+// The package has no timestamps per data centre (PD's "local TSO"). If the wall clock jumps a year ahead and back,
+// timestamps stay a year ahead. They still advance with elapsed time, because the caller takes the time from a Clock.
 package tso

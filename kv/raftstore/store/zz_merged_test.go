@@ -1,4 +1,3 @@
-
 package store_test
 
 import (
@@ -11,16 +10,6 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 )
-
-func tinyLogs(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 8, 16 }
-
-// fill writes until the log of the key's region no longer has what an absent follower needs.
-func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
-	for i := range 40 {
-		leader.MustPut(key, fmt.Sprint(i))
-		c.Tick(1)
-	}
-}
 
 func TestSnapshotReplacesASourceAfterAnotherLargeMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 66, Config: tinyLogs})

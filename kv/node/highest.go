@@ -1,0 +1,112 @@
+// The highest timestamp and id of a store, for a scheduler that has lost its records.
+
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/scheduler/client"
+)
+
+// highestID returns the highest id of a store, a region or a peer in the views.
+func highestID(views []replica.View) (id uint64) {
+	for i := range views {
+		id = max(id, views[i].Region.ID, views[i].Peer.ID)
+		for _, p := range views[i].Region.Peers {
+			id = max(id, p.ID, p.StoreID)
+		}
+	}
+	return id
+}
+
+// lastTimestamp is the last timestamp that this store has got from a scheduler.
+type lastTimestamp struct {
+	millis int64     // its physical part
+	at     time.Time // when it arrived
+}
+
+// highestMillis returns the physical part of the highest timestamp that this store knows of: the
+// highest one in its logs and its data, or the time that the last scheduler would have reached by
+// now. The result is positive. Errors: that of ctx; those of the engine.
+func (m *registration) highestMillis(ctx context.Context, s storage) (int64, error) {
+	if err := awaitApplied(ctx, s); err != nil {
+		return 0, err
+	}
+	snap, err := m.data.Snapshot()
+	if err != nil {
+		return 0, err
+	}
+	defer snap.Close()
+	limit := client.Timestamp{Physical: time.Now().Add(client.MaxAdvance).UnixMilli()}
+	ts, err := mvcc.HighestTimestamp(ctx, snap, limit.Uint64())
+	if err != nil {
+		return 0, err
+	}
+	highest := max(1, client.TimestampFromUint64(ts).Physical)
+	if last := m.last.Load(); last != nil {
+		highest = max(highest, last.millis+time.Since(last.at).Milliseconds())
+	}
+	return highest, nil
+}
+
+// awaitApplied waits until the data has all entries that the logs have now. It doesn't wait for
+// replicas that have long had no leader. Error: that of ctx.
+func awaitApplied(ctx context.Context, s storage) error {
+	ends := map[uint64]uint64{}
+	for _, v := range s.Views() {
+		ends[v.Region.ID] = v.Last
+	}
+	lags := func(v replica.View) bool {
+		return !v.Leaderless && (v.Installing || v.Applied.Index < min(ends[v.Region.ID], v.Last))
+	}
+	for slices.ContainsFunc(s.Views(), lags) {
+		if !every(ctx, schedulerPause) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// highestSearch runs highestMillis in the background, because heartbeats never wait for the disk.
+// Only the goroutine that sends the heartbeats of the store uses it.
+type highestSearch struct {
+	result chan int64 // nil unless a search has started; it gets 0 after an error
+}
+
+// start starts a search, unless one runs.
+func (h *highestSearch) start(ctx context.Context, m *registration, s storage) {
+	if h.result != nil {
+		return
+	}
+	result := make(chan int64, 1)
+	h.result = result
+	go func() {
+		millis, err := m.highestMillis(ctx, s)
+		if err != nil && ctx.Err() == nil {
+			m.log.Warn("cannot find the highest timestamp for the scheduler, will try again", "err", err)
+		}
+		result <- millis
+	}()
+}
+
+// take returns the result of a search that has ended, once. Otherwise it returns 0.
+func (h *highestSearch) take() int64 {
+	select {
+	case millis := <-h.result:
+		h.result = nil
+		return millis
+	default:
+		return 0
+	}
+}
+
+// wait waits for the end of a search.
+func (h *highestSearch) wait() {
+	if h.result != nil {
+		<-h.result
+	}
+}

@@ -1,0 +1,51 @@
+// The highest timestamp in the data, for a scheduler that has lost its records.
+
+package mvcc
+
+import (
+	"context"
+	"errors"
+
+	"tinykv/kv/engine"
+)
+
+// HighestTimestamp returns the highest timestamp of all locks, all write records and the safe
+// point, or 0. It ignores timestamps above limit. It reads every record, so it may take minutes.
+// Errors: that of ctx; engine.ErrCorrupt; any error of the snapshot.
+func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (uint64, error) {
+	highest, err := engine.SafePoint(snap)
+	if err != nil {
+		return 0, err
+	}
+	note := func(ts uint64) {
+		if ts <= limit {
+			highest = max(highest, ts)
+		}
+	}
+	lockErr := visitAll(ctx, snap, engine.Lock, func(it engine.Iterator) error {
+		lock, err := decodeLock(it.Value())
+		if err == nil {
+			note(max(lock.StartTS, lock.ForUpdateTS))
+			note(lock.MinCommitTS)
+		}
+		return err
+	})
+	writeErr := visitAll(ctx, snap, engine.Write, func(it engine.Iterator) error {
+		_, commitTS, err := splitVersion(it.Key())
+		note(commitTS)
+		return err
+	})
+	return highest, errors.Join(lockErr, writeErr)
+}
+
+// visitAll calls visit at each pair of a column family, until it fails or ctx ends.
+func visitAll(ctx context.Context, snap engine.Snapshot, cf engine.CF, visit func(engine.Iterator) error) error {
+	it, err := snap.Iterator(cf, engine.IterOptions{})
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok && err == nil; ok = it.Next() {
+		err = errors.Join(visit(it), ctx.Err())
+	}
+	return errors.Join(err, it.Close())
+}

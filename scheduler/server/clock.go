@@ -1,0 +1,44 @@
+// The driver of tso.Clock.
+
+package server
+
+import (
+	"sync"
+	"time"
+
+	"tinykv/scheduler/tso"
+)
+
+// steadyClock follows the wall clock, except that it never goes back. Any goroutine may use it.
+type steadyClock struct {
+	wall    func() time.Time
+	started time.Time
+
+	mu    sync.Mutex
+	clock tso.Clock
+}
+
+func newSteadyClock(wall func() time.Time) *steadyClock {
+	return &steadyClock{wall: wall, started: time.Now()}
+}
+
+func (c *steadyClock) now() time.Time {
+	now, _ := c.read()
+	return now
+}
+
+// read returns the time, and by how much it is ahead of the wall clock.
+func (c *steadyClock) read() (now time.Time, lead time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	wall := c.wall()
+	now = time.UnixMilli(c.clock.Now(wall.UnixMilli(), time.Since(c.started).Milliseconds()))
+	return now, now.Sub(wall.Truncate(time.Millisecond))
+}
+
+// advance sets the clock ahead, to a time in milliseconds since 1970.
+func (c *steadyClock) advance(to int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clock.Advance(to, time.Since(c.started).Milliseconds())
+}

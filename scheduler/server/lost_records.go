@@ -1,0 +1,146 @@
+// The recovery of a scheduler that has lost its records.
+//
+// No clock tells how far the lost scheduler's timestamps and ids had come: it may have been
+// recovered itself, or its clock may have jumped. The stores know. So the new scheduler asks each
+// store for the highest timestamp and id that it has, and continues above them. It grants
+// timestamps once a majority of the voters of each region has answered, because one of these has
+// each committed write.
+
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"tinykv/kv/region"
+	"tinykv/scheduler/cluster"
+)
+
+// recoveryMargin covers what the lost scheduler has allocated, and no store has seen. Timestamps
+// skip this time, and ids skip as many as it has milliseconds.
+const recoveryMargin = time.Minute
+
+var errRecovering = errors.New("the scheduler has lost its records, and waits for the reports of the stores: start them")
+
+// Recovery continues a cluster whose scheduler has lost its records. The stores report the rest.
+type Recovery struct {
+	ClusterID uint64
+}
+
+// apply recovers the cluster in found. found may be empty, an old copy of the lost records, or the
+// records of a new cluster without stores.
+//
+// Timestamps and ids continue no lower than at the present time in milliseconds. That also covers
+// the ids of stores that never report, unless a thousand ids were allocated in every second.
+func (r *Recovery) apply(found *records, now time.Time) error {
+	if found.meta.ClusterID != r.ClusterID {
+		if len(found.meta.Stores) > 0 {
+			return invalidRecords{fmt.Errorf(
+				"cannot recover cluster %d in the directory of cluster %d, which has stores: use an empty directory",
+				r.ClusterID, found.meta.ClusterID)}
+		}
+		*found = records{meta: cluster.Meta{ClusterID: r.ClusterID}}
+	}
+	found.meta.Bootstrapped, found.recovering = true, true
+	least := uint64(now.Add(recoveryMargin).UnixMilli())
+	found.timestamp.Bound = max(least, found.timestamp.Bound)
+	found.ids.Bound = max(least, found.ids.Bound)
+	return nil
+}
+
+// recovering reports whether timestamps wait for the reports of stores.
+func (l *leader) recovering() bool {
+	select {
+	case <-l.recovered:
+		return false
+	default:
+		return true
+	}
+}
+
+// awaitRecovery waits until timestamps may be granted. Errors: that of ctx; ErrNotLeader.
+func (l *leader) awaitRecovery(ctx context.Context) error {
+	if !l.recovering() {
+		return nil
+	}
+	select {
+	case <-l.recovered:
+		return nil
+	case <-l.stopping:
+		return ErrNotLeader
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// skipReported skips the ids and timestamps that a store reports during a recovery. It returns
+// whether the store has yet to report its highest timestamp.
+func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
+	if !l.recovering() {
+		return false, nil
+	}
+	margin := recoveryMargin.Milliseconds()
+	if err := l.skipIDs(stats.HighestID + uint64(margin)); err != nil {
+		return false, err
+	}
+	l.idsKnown.Store(true)
+	if stats.HighestMillis != 0 {
+		if err := l.timestamps.skip(ctx, stats.HighestMillis+margin); err != nil {
+			return false, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if stats.HighestMillis != 0 {
+		l.reported[stats.StoreID] = true
+	}
+	return !l.reported[stats.StoreID], nil
+}
+
+// maybeEndRecovery ends the recovery if enough stores have reported. Only the patrol calls it.
+func (l *leader) maybeEndRecovery() {
+	if !l.recovering() || !l.majoritiesHaveReported() {
+		return
+	}
+	if err := save(l, map[string]any{recordRecovering: false}); err != nil {
+		l.log.Error("could not save the end of the recovery", "err", err)
+		return
+	}
+	close(l.recovered)
+	l.log.Info("the stores have reported, the recovery has ended")
+}
+
+func (l *leader) majoritiesHaveReported() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if !l.cluster.CoversAllKeys() {
+		return false
+	}
+	for _, r := range l.cluster.ScanRegions(region.Range{}, math.MaxInt) {
+		voters, reported := 0, 0
+		for _, p := range r.Region.Peers {
+			if slices.Contains(r.Learners, p.ID) {
+				continue
+			}
+			voters++
+			if l.reported[p.StoreID] {
+				reported++
+			}
+		}
+		if r.Term == 0 || reported <= voters/2 { // without a term, the region is from an old record
+			return false
+		}
+	}
+	return true
+}
+
+// recoveryProblem is what the view of health shows during a recovery.
+var recoveryProblem = cluster.Problem{
+	Kind: cluster.Recovering, Critical: true,
+	What:   "the scheduler has lost its records, and grants no timestamps until the stores have reported theirs",
+	Remedy: "start a majority of the stores of each region; they read all their versions once, which may take minutes",
+}
