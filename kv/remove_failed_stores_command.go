@@ -42,22 +42,23 @@ The command shows its plan and asks. Then all other stores restart. If it is int
 			failed = append(failed, id)
 		}
 		slices.Sort(failed)
+		in := bufio.NewReader(cmd.InOrStdin()) // it may be asked twice
 		r := admin.Recovery{Scheduler: c.Scheduler(), TLS: tls, Out: cmd.OutOrStdout(), Confirm: func() error {
 			if yes {
 				return nil
 			}
-			return confirm(ctx, cmd.InOrStdin(), cmd.OutOrStdout())
+			return confirm(ctx, in, cmd.OutOrStdout())
 		}}
 		return r.RemoveFailedStores(ctx, slices.Compact(failed))
 	})
 }
 
 // confirm returns an error unless the user types "yes".
-func confirm(ctx context.Context, in io.Reader, out io.Writer) error {
+func confirm(ctx context.Context, in *bufio.Reader, out io.Writer) error {
 	fmt.Fprint(out, "Type yes to go on: ")
 	answer := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n')
+		line, _ := in.ReadString('\n')
 		answer <- strings.TrimSpace(line)
 	}()
 	select {
@@ -67,5 +68,5 @@ func confirm(ctx context.Context, in io.Reader, out io.Writer) error {
 		}
 	case <-ctx.Done():
 	}
-	return errors.New("nothing was changed: type yes, or add --yes")
+	return errors.New("no data was changed: type yes, or add --yes")
 }

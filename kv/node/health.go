@@ -190,7 +190,7 @@ const maxRetiredReported = 64
 // retiredReplicas returns the first replicas that have contradicted their leader.
 func retiredReplicas(views []replica.View) (retired []*replica.View) {
 	for i := range views {
-		if views[i].Retired != nil && len(retired) < maxRetiredReported {
+		if why := views[i].Retired; why != nil && why != replica.ErrSpare && len(retired) < maxRetiredReported {
 			retired = append(retired, &views[i])
 		}
 	}

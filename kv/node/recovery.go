@@ -1,12 +1,11 @@
 // A store's part in the recovery from the loss of a majority (package recovery). Package admin sends these requests.
 //
-//	                  running                       stopped
-//	GET  /recovery    a preview of its replicas     its replicas, or the plan that it has saved
+//	GET  /recovery          lists its replicas. While the store runs, that is only a preview
 //	POST /recovery/stop     saves the file RECOVERY, and restarts as a stopped store
-//	POST /recovery/plan                             saves the plan in that file
-//	POST /recovery/resume                           applies the plan, removes the file, and restarts
+//	POST /recovery/resume   adds the plan to that file, and restarts
 //
-// So a stopped store stays stopped after a crash, and keeps its plan.
+// A start that finds a plan in the file carries it out, and then removes the file. So a stopped store stays stopped
+// after a crash, and a store that has begun a plan finishes it.
 
 package node
 
@@ -19,7 +18,6 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -43,7 +41,7 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
 			r := recovery.Replica{Peer: v.Peer, Region: v.Region, Last: raftlog.Position{Index: v.Last, Term: v.Applied.Term}}
-			r.Changing = v.Joint != nil
+			r.Changing = v.Joint != nil || v.Retired != nil
 			for _, p := range v.Region.Peers {
 				if !slices.Contains(v.Learners, p.ID) {
 					r.Conf.Voters = append(r.Conf.Voters, p.ID)
@@ -96,8 +94,8 @@ func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	return atomicfile.Write(n.cfg.system.fs, n.dir.Recovery(), data)
 }
 
-// awaitRecovery returns nil at once, unless the store is stopped. Then it answers requests until the store has resumed, and returns
-// ErrRestart.
+// awaitRecovery returns nil unless the store is stopped and has no plan yet. Then it answers requests until it has one,
+// and returns ErrRestart.
 func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p ports) error {
 	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -106,27 +104,26 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	if err != nil {
 		return err
 	}
-	s := &stoppedStore{n: n, disks: disks}
+	s := &stoppedStore{n: n}
 	data, err := io.ReadAll(f)
 	if err = errors.Join(err, f.Close(), json.Unmarshal(data, &s.state)); err != nil {
 		return fmt.Errorf("%s is damaged (%w): add this store to those of kv remove-failed-stores", n.dir.Recovery(), err)
 	}
+	if s.state.Plan != nil {
+		return n.rebuild(disks, s.state.Plan)
+	}
 	p.store.Close() // clients try other stores at once
-	if s.state.Plan == nil {
-		if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
-			return fmt.Errorf("cannot read the replicas: %w; add this store to those of kv remove-failed-stores", err)
-		}
+	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
+		return fmt.Errorf("cannot read the replicas: %w; add this store to those of kv remove-failed-stores", err)
 	}
 	page := http.NewServeMux()
 	page.HandleFunc("GET /recovery", s.show)
-	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(statusapi.RecoveryState) error { return nil }))
-	page.HandleFunc("POST /recovery/plan", n.recoveryRequest(s.savePlan))
+	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(s.stopAgain))
 	page.HandleFunc("POST /recovery/resume", n.recoveryRequest(s.resume))
 	page.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, stoppedAdvice, http.StatusServiceUnavailable)
 	})
 	n.serveStatus(p.status, page)
-	defer s.end()
 	for {
 		n.cfg.Logger.Warn(stoppedAdvice)
 		select {
@@ -139,66 +136,73 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	}
 }
 
-// stoppedStore is a store whose disks are open, and whose replicas don't run.
+// rebuild carries out a plan, and ends the stop. After an error, the next start tries again.
+func (n *Node) rebuild(disks raftstore.Options, plan *recovery.Plan) error {
+	files, path := n.cfg.system.fs, n.dir.Recovery()
+	err := raftstore.Rebuild(disks, *plan)
+	if err == nil {
+		err = errors.Join(files.Remove(path), atomicfile.SyncDir(files, filepath.Dir(path)))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot rebuild the regions: %w", err)
+	}
+	return nil
+}
+
+// stoppedStore is a store whose replicas don't run.
 type stoppedStore struct {
-	n     *Node
-	disks raftstore.Options
+	n *Node
 
-	mu    sync.Mutex // guards the disks and all below
+	mu    sync.Mutex // guards state and the file
 	state statusapi.RecoveryState
-	ended bool // the disks must no longer be used
 }
 
-func (s *stoppedStore) end() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ended = true
-}
+var errResuming = errors.New("the store is carrying out a plan")
 
 func (s *stoppedStore) show(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()
 	state := s.state
 	s.mu.Unlock()
+	if state.Plan != nil { // its replicas are about to change
+		http.Error(w, errResuming.Error(), http.StatusServiceUnavailable)
+		return
+	}
 	writeJSON(w, state)
 }
 
-// savePlan accepts one plan, which must have been made for this stop.
-func (s *stoppedStore) savePlan(req statusapi.RecoveryState) error {
+// stopAgain gives the store to a later run of the command. The earlier run can no longer resume it.
+func (s *stoppedStore) stopAgain(req statusapi.RecoveryState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ended || req.Plan == nil || req.Plan.Stops[s.state.StoreID] != s.state.Stop ||
-		s.state.Plan != nil && !reflect.DeepEqual(s.state.Plan, req.Plan) {
-		return errors.New("another removal of failed stores is running: wait for its end")
+	if s.state.Plan != nil || req.Stop <= s.state.Stop {
+		return nil // the caller looks at the state afterwards
+	}
+	next := s.state
+	next.Stop = req.Stop
+	return s.save(next)
+}
+
+// resume saves the plan that was made for this stop, and restarts the store.
+func (s *stoppedStore) resume(req statusapi.RecoveryState) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if req.Plan == nil {
+		return errors.New("the request has no plan")
+	}
+	if s.state.Plan != nil || req.Stop != s.state.Stop {
+		return nil // the caller looks at the state afterwards
 	}
 	next := s.state
 	next.Plan = req.Plan
+	err := s.save(next)
+	s.n.fail(ErrRestart) // even a failed write may have reached the disk
+	return err
+}
+
+func (s *stoppedStore) save(next statusapi.RecoveryState) error {
 	err := s.n.saveRecovery(next)
 	if err == nil {
 		s.state = next
 	}
 	return err
-}
-
-// resume applies the plan. After an error of the disk the node fails, and its next start is stopped again.
-func (s *stoppedStore) resume(req statusapi.RecoveryState) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ended || req.Stop != s.state.Stop {
-		return nil // the caller looks at the state afterwards
-	}
-	if s.state.Plan == nil {
-		return errors.New("the store has no plan")
-	}
-	s.ended = true
-	files, path := s.n.cfg.system.fs, s.n.dir.Recovery()
-	err := raftstore.Rebuild(s.disks, s.state.Plan.Plan)
-	if err == nil {
-		err = errors.Join(files.Remove(path), atomicfile.SyncDir(files, filepath.Dir(path)))
-	}
-	if err != nil {
-		s.n.fail(fmt.Errorf("cannot rebuild the regions: %w", err))
-		return err
-	}
-	s.n.fail(ErrRestart)
-	return nil
 }

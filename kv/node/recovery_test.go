@@ -51,9 +51,9 @@ const forGood = 24 * time.Hour
 
 func TestLossOfAMajority(t *testing.T) {
 	cases := []string{
-		"ALL ITS DATA IS LOST", "which is behind", "An earlier run was interrupted", "which was removed from the cluster",
+		"ALL ITS DATA IS LOST", "which is behind", "a fourth store fails", "which was removed from the cluster",
 		"saved a write that was only in a log", "survivors disagree about a range", "a survivor has a split or merge that is not applied",
-		"a frozen source survives", "a learner survives", "the scheduler has lost its data, too", "another plan follows",
+		"a frozen source survives", "a learner survives", "the scheduler has lost its data, too",
 	}
 	happened := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
@@ -106,8 +106,8 @@ type loss struct {
 	random *rand.Rand
 	kv     *client.Client
 	keys   []string
-	// survived has the least value that each key must have after the recovery; nil until the first store is stopped.
-	survived map[string]int
+	// survived has the value of each key on each survivor; nil until the first store is stopped.
+	survived map[*machine]map[string]int
 
 	mu    sync.Mutex     // guards all below
 	sent  map[rawPut]int // number of requests
@@ -296,7 +296,7 @@ func (l *loss) recover(failed []*machine) {
 	}
 	kv, network := l.connectAdministrator()
 	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
-	loseFourth := l.random.IntN(8) == 0
+	untilFourthFails := 1 + l.random.IntN(20) // requests that change a store; most runs have fewer
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
 	var err error
@@ -312,10 +312,16 @@ func (l *loss) recover(failed []*machine) {
 				l.survived = l.survivingWrites()
 			}
 			at := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
-			if loseFourth && req.URL.Path == "/recovery/resume" { // the other survivor may have given its copies up already
-				l.machines[at].takeDown(forGood, (*process).losePower)
-				ids = append(ids, l.machines[at].id())
-				l.machines, l.survived, loseFourth = slices.Delete(l.machines, at, at+1), map[string]int{}, false
+			if req.Method == http.MethodPost {
+				untilFourthFails--
+			}
+			if untilFourthFails == 0 {
+				untilFourthFails--
+				l.log.Info("a fourth store fails")
+				fourth := l.random.IntN(len(l.machines))
+				l.machines[fourth].takeDown(forGood, (*process).losePower)
+				ids = append(ids, l.machines[fourth].id())
+				l.machines = slices.Delete(l.machines, fourth, fourth+1)
 				interrupt()
 				return nil, context.Canceled
 			}
@@ -359,12 +365,13 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
-// survivingWrites returns the greatest value of each key that a survivor has: in its data, or in its log and acknowledged. Of regions
+// survivingWrites returns the greatest value of each key that each survivor has: in its data, or in its log and acknowledged. Of regions
 // it knows only which ones have left a store.
-func (l *loss) survivingWrites() map[string]int {
-	inData, inLog := map[string]int{}, map[string]int{}
+func (l *loss) survivingWrites() map[*machine]map[string]int {
+	survived := map[*machine]map[string]int{}
 	var regions []region.Region
 	for _, m := range l.machines {
+		inData, inLog := map[string]int{}, map[string]int{}
 		s := m.store()
 		data, err := s.registration.data.Snapshot()
 		require.NoError(l.t, err)
@@ -400,14 +407,15 @@ func (l *loss) survivingWrites() map[string]int {
 			}
 		}
 		require.NoError(l.t, log.Close())
-	}
-	for key, value := range inLog {
-		if value > inData[key] {
-			inData[key] = value
-			l.log.Info("saved a write that was only in a log", "key", key, "value", value)
+		for key, value := range inLog {
+			if value > inData[key] {
+				inData[key] = value
+				l.log.Info("saved a write that was only in a log", "key", key, "value", value)
+			}
 		}
+		survived[m] = inData
 	}
-	return inData
+	return survived
 }
 
 // removedRanges returns the ranges of the peers that have applied their own removal. Such a peer keeps voting for a few election
@@ -460,7 +468,9 @@ func (l *loss) checkData() {
 			value, _, err := l.kv.Raw().Get(ctx, []byte(key))
 			assert.NoError(l.t, err)
 			got := parsePut(nil, value).value
-			assert.GreaterOrEqual(l.t, got, l.survived[key], "key %s has lost a write that a survivor had", key)
+			for _, m := range l.machines {
+				assert.GreaterOrEqual(l.t, got, l.survived[m][key], "key %s has lost a write that a survivor had", key)
+			}
 			assert.LessOrEqual(l.t, got, l.last[key], "key %s", key)
 			assert.NoError(l.t, l.kv.Run(ctx, func(t *client.Txn) error { return t.Set([]byte(key), value) }))
 		})

@@ -30,7 +30,7 @@ func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	for _, p := range peers {
 		replicas = append(replicas, recovery.Replica{
 			Peer: p.Peer, Region: p.Region, Conf: p.ConfState, Last: p.log.Last,
-			Changing: p.Merging != nil || p.rangeChange > 0 || p.confChange,
+			Changing: p.Merging != nil || p.SpareUntil != 0 || p.rangeChange > 0 || p.confChange,
 		})
 	}
 	return replicas, err
@@ -38,15 +38,14 @@ func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 
 // Rebuild carries out the store's part of a plan, durably. It uses the same options as Inspect.
 func Rebuild(disks Options, plan recovery.Plan) error {
-	own := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(r recovery.NewRegion) bool { return r.StoreID != disks.StoreID })
+	own := ownRegions(plan, disks.StoreID)
 	if err := completeSources(disks, own); err != nil {
 		return err
 	}
-	start := replica.InitialPosition
 	var logs raftlog.Batch
 	stay := map[uint64]bool{}
 	for _, r := range own {
-		logs.Create(r.ID, start, raft.HardState{Term: start.Term, Commit: start.Index})
+		logs.Create(r.ID, r.start, raft.HardState{Term: r.start.Term, Commit: r.start.Index})
 		stay[r.ID] = true
 	}
 	for _, id := range plan.Keep {
@@ -67,16 +66,37 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 		}
 	}
 	for _, r := range own {
-		if err := disks.Data.Write(recordsBatch(r, plan.Version), engine.Buffered); err != nil {
+		if err := disks.Data.Write(recordsBatch(r), engine.Buffered); err != nil {
 			return err
 		}
 	}
 	return disks.Data.Write(new(engine.Batch), engine.Synced)
 }
 
+// ownRegion is a new region or a spare that this store creates.
+type ownRegion struct {
+	recovery.NewRegion
+	version    uint64
+	start      raftlog.Position // of its empty log
+	spareUntil uint64           // see replica.Record
+}
+
+// ownRegions returns a store's part of a plan, in the order of the keys.
+func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
+	for _, r := range plan.Rebuild {
+		own = append(own, ownRegion{NewRegion: r, version: plan.Version, start: replica.InitialPosition})
+	}
+	for _, s := range plan.Spares {
+		own = append(own, ownRegion{NewRegion: s.NewRegion, version: s.Version, start: s.Last, spareUntil: plan.Version})
+	}
+	own = slices.DeleteFunc(own, func(r ownRegion) bool { return r.StoreID != storeID })
+	slices.SortFunc(own, func(a, b ownRegion) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
+	return own
+}
+
 // completeSources applies the whole logs of the replicas from which new regions get their data. If a new region has a log already,
 // an interrupted Rebuild has done that, and has left the store in a state that can't be replayed.
-func completeSources(disks Options, own []recovery.NewRegion) error {
+func completeSources(disks Options, own []ownRegion) error {
 	sources := map[uint64]bool{}
 	for _, r := range own {
 		if _, begun, err := disks.Log.State(r.ID); begun || err != nil {
@@ -93,7 +113,7 @@ func completeSources(disks Options, own []recovery.NewRegion) error {
 
 // tombstoneBatch returns the batch that makes a peer a tombstone, and deletes its keys, unless a new region of the store takes them
 // over. The store removes the log when it runs again.
-func tombstoneBatch(rec replica.Record, own []recovery.NewRegion) *engine.Batch {
+func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 	b := new(engine.Batch)
 	rec.Tombstone = true
 	replica.PutRecord(b, &rec)
@@ -119,14 +139,14 @@ func tombstoneBatch(rec replica.Record, own []recovery.NewRegion) *engine.Batch 
 }
 
 // recordsBatch returns the batch with the records of a new region.
-func recordsBatch(r recovery.NewRegion, version uint64) *engine.Batch {
+func recordsBatch(r ownRegion) *engine.Batch {
 	peer := region.Peer{ID: r.ID, StoreID: r.StoreID}
 	b := new(engine.Batch)
 	replica.PutRecord(b, &replica.Record{
-		Peer: peer, ConfState: raft.ConfState{Voters: []uint64{peer.ID}},
-		Region: region.Region{ID: r.ID, Range: r.Range, Epoch: region.Epoch{ConfVer: 1, Version: version}, Peers: []region.Peer{peer}},
+		Peer: peer, ConfState: raft.ConfState{Voters: []uint64{peer.ID}}, SpareUntil: r.spareUntil,
+		Region: region.Region{ID: r.ID, Range: r.Range, Epoch: region.Epoch{ConfVer: 1, Version: r.version}, Peers: []region.Peer{peer}},
 	})
-	replica.PutApplied(b, r.ID, replica.InitialPosition)
+	replica.PutApplied(b, r.ID, r.start)
 	return b
 }
 

@@ -8,13 +8,7 @@ import "tinykv/kv/raftstore/recovery"
 // path.
 type RecoveryState struct {
 	ClusterID, StoreID uint64
-	Stop               uint64 // identifies this stop of the store; 0 while it runs
+	Stop               uint64 // identifies this stop of the store; later stops have higher ones; 0 while it runs
 	Replicas           []recovery.Replica
-	Plan               *RecoveryPlan
-}
-
-// RecoveryPlan is a plan, and the states of the stores for which it was made.
-type RecoveryPlan struct {
-	recovery.Plan
-	Stops map[uint64]uint64 // RecoveryState.Stop by store
+	Plan               *recovery.Plan // in the request to resume
 }

@@ -5,7 +5,7 @@
 //
 //	each store    raftstore.Inspect   applies what is known to be committed, and lists its replicas
 //	once          NewPlan             a pure function: which regions stay, and which replica has the best copy of each other key
-//	each store    raftstore.Rebuild   applies the rest of the best logs, deletes the other copies, and creates the new regions
+//	each store    raftstore.Rebuild   applies the rest of the logs, creates the new regions, and keeps the other copies as spares
 //
 // The plan is about keys, not regions, because survivors may disagree about the regions:
 //
@@ -22,6 +22,8 @@
 //     region, in a message, in the scheduler or in a client, is mistaken for it. The scheduler adds the other replicas.
 //  4. Inspect and Rebuild can be repeated after a crash. Once Rebuild has begun, the store must not run, and Inspect must not be
 //     called, until Rebuild has succeeded with the same plan.
+//  5. No copy of a rebuilt key is deleted: see Spare. So a plan may be carried out by some stores only. The next plan starts from
+//     what the stores have then.
 //
 // TiKV's online recovery repairs the old Raft groups with a forced leader, and stops no store. CockroachDB's recovery from the loss
 // of a quorum restarts stores, as ours does.

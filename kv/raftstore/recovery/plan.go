@@ -22,6 +22,7 @@ type Replica struct {
 	Conf   raft.ConfState
 	Last   raftlog.Position // the last entry of its log
 	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership change that is not applied.
+	// A replica that has retired counts as changing, too: its region can't go on with it.
 	Changing bool
 }
 
@@ -30,6 +31,17 @@ type Plan struct {
 	Keep    []uint64    // ids of the regions that stay as they are, in the order of their keys
 	Rebuild []NewRegion // in the order of their keys
 	Version uint64      // the version of all new regions
+	Spares  []Spare
+}
+
+// Spare is another copy of the keys of a new region. A new region has one replica, whose store may
+// fail, too. So the other stores keep their copies until the region has its replicas again. A spare
+// serves nothing, and only a later recovery uses it.
+type Spare struct {
+	NewRegion
+	// Version and Last are taken from the old replica, so that the copy keeps its rank.
+	Version uint64
+	Last    raftlog.Position
 }
 
 // NewRegion is a region that the recovery creates, with one replica.
@@ -67,9 +79,57 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 					r.ID == best.Region.ID && r.Epoch.ConfVer > best.Region.Epoch.ConfVer)
 			})
 			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: best.Peer.StoreID, From: best.Region.ID, Behind: behind})
+			plan.Spares = append(plan.Spares, spares(p, replicas)...)
 		}
 	}
 	return plan
+}
+
+// spares returns the copies of a piece other than the best one, in the order of their stores.
+func spares(p piece, replicas []Replica) (found []Spare) {
+	for i := range replicas {
+		r := &replicas[i]
+		if r == p.best || !r.Region.Range.Overlaps(p.keys) {
+			continue
+		}
+		copied := NewRegion{Range: r.Region.Range.Intersect(p.keys), StoreID: r.Peer.StoreID, From: r.Region.ID}
+		found = append(found, Spare{NewRegion: copied, Version: r.Region.Epoch.Version, Last: r.Last})
+	}
+	slices.SortFunc(found, func(a, b Spare) int {
+		return cmp.Or(cmp.Compare(a.StoreID, b.StoreID), bytes.Compare(a.Range.Start, b.Range.Start))
+	})
+	return found
+}
+
+// LosesMoreThan reports whether the plan loses more of some key than another plan does.
+func (p Plan) LosesMoreThan(other Plan) bool {
+	for _, r := range p.Rebuild {
+		next, covered := r.Range.Start, false
+		for _, o := range other.Rebuild {
+			if o.Range.Contains(next) && o.loss() >= r.loss() {
+				next = o.Range.End
+				covered = len(next) == 0 || !r.Range.Contains(next)
+			}
+			if covered {
+				break
+			}
+		}
+		if !covered {
+			return true
+		}
+	}
+	return false
+}
+
+// loss ranks how much a new region loses. A region that stays loses nothing.
+func (r NewRegion) loss() int {
+	switch {
+	case r.From == 0:
+		return 3
+	case r.Behind:
+		return 2
+	}
+	return 1
 }
 
 // piece is a range of keys with their most advanced replica, or nil.

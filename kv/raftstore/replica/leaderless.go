@@ -88,7 +88,8 @@ func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	}
 	next := r.region.Range.Start
 	for _, h := range holders {
-		if h.ID == r.id || h.Epoch.Version <= r.region.Epoch.Version || !h.Range.Contains(next) {
+		newer := h.Epoch.Version > r.region.Epoch.Version && h.Epoch.Version >= r.spareUntil
+		if h.ID == r.id || !newer || !h.Range.Contains(next) {
 			return false
 		}
 		next = h.Range.End

@@ -28,6 +28,9 @@ type Record struct {
 	ConfState raft.ConfState
 	Tombstone bool     // the peer was removed and must not be created again
 	Merging   *Merging // set while the region is being merged into another one
+	// SpareUntil is not 0 if the peer is a spare copy that a recovery has left (retire.go). It is the
+	// Version of the regions that the recovery has created.
+	SpareUntil uint64
 }
 
 const (
@@ -118,11 +121,16 @@ func (rec *Record) encode() []byte {
 		state = stateTombstone
 	case rec.Merging != nil:
 		state = stateMerging
+	case rec.SpareUntil != 0:
+		state = stateSpare
 	}
 	b := regionbin.AppendNumbers([]byte{recordVersion}, state, rec.Peer.ID, rec.Peer.StoreID)
 	b = regionbin.Append(b, rec.Region, rec.ConfState)
 	if m := rec.Merging; state == stateMerging {
 		b = regionbin.AppendNumbers(b, m.Target, m.TargetEpoch.ConfVer, m.TargetEpoch.Version, m.Prepared.Index, m.Prepared.Term)
+	}
+	if state == stateSpare {
+		b = regionbin.AppendNumbers(b, rec.SpareUntil)
 	}
 	return seal(b)
 }
@@ -132,6 +140,7 @@ const (
 	stateMember uint64 = iota
 	stateTombstone
 	stateMerging // the merge follows the region
+	stateSpare   // SpareUntil follows the region
 )
 
 func decodeRecord(value []byte) (rec Record, err error) {
@@ -146,6 +155,9 @@ func decodeRecord(value []byte) (rec Record, err error) {
 	if state == stateMerging {
 		rec.Merging = &Merging{Target: d.Number(), TargetEpoch: region.Epoch{ConfVer: d.Number(), Version: d.Number()},
 			Prepared: raftlog.Position{Index: d.Number(), Term: d.Number()}}
+	}
+	if state == stateSpare {
+		rec.SpareUntil = d.Number()
 	}
 	return rec, checkComplete(d)
 }

@@ -44,20 +44,21 @@ type Replica struct {
 	replayTo uint64 // the commit index when the peer was opened
 	commit   uint64 // the commit index that was last written to the log
 
-	proposals proposalQueue
-	queue     applyQueue // empty without Config.AsyncApply
-	reads     pendingReads
-	compact   compaction
-	install   installation
-	removed   *removal // nil unless the peer knows that it was removed
-	retired   error    // why the peer has retired, or nil: see retire.go
-	silence   silence
-	followers followers
-	idle      idleness
-	split     raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
-	merge     merging
-	contacts  []contact
-	usedIDs   []uint64 // of the present members, and of the former ones that this peer has seen since its start
+	proposals  proposalQueue
+	queue      applyQueue // empty without Config.AsyncApply
+	reads      pendingReads
+	compact    compaction
+	install    installation
+	removed    *removal // nil unless the peer knows that it was removed
+	retired    error    // why the peer has retired, or nil: see retire.go
+	spareUntil uint64   // see Record
+	silence    silence
+	followers  followers
+	idle       idleness
+	split      raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
+	merge      merging
+	contacts   []contact
+	usedIDs    []uint64 // of the present members, and of the former ones that this peer has seen since its start
 
 	followerReads followerReads
 
@@ -91,6 +92,9 @@ func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	r := &Replica{cfg: cfg, id: rec.Region.ID, peer: rec.Peer, region: rec.Region, conf: rec.ConfState, applied: applied,
 		logged: true}
 	r.merge.source = rec.Merging
+	if r.spareUntil = rec.SpareUntil; r.spareUntil != 0 {
+		r.retired = ErrSpare
+	}
 	return r, r.start(state)
 }
 
@@ -153,9 +157,9 @@ func (r *Replica) checkOpened(state *raftlog.State) error {
 // RegionID returns the id of the region.
 func (r *Replica) RegionID() uint64 { return r.id }
 
-// IsOnlyVoter reports whether this peer is the only voter of its region.
+// IsOnlyVoter reports whether this peer is the only voter of its region, and has not retired.
 func (r *Replica) IsOnlyVoter() bool {
-	return len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})
+	return r.retired == nil && len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})
 }
 
 // Peer returns this peer's id and store.

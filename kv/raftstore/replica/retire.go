@@ -8,15 +8,32 @@
 //
 // A replica can notice the loss only when a heartbeat arrives. Until then it votes, and that vote
 // may cost a committed write, as in etcd and TiKV. A restart begins that time anew.
+//
+// The spare copies that a recovery leaves are retired from their start: see package recovery.
 
 package replica
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
+	"tinykv/kv/region"
 	"tinykv/raft"
 )
+
+// ErrSpare is why a spare copy has retired.
+var ErrSpare = errors.New("it is a spare copy, from the removal of failed stores")
+
+// safeReplicas is how many peers a region must have before its spare copies are deleted. The
+// scheduler adds one replica at a time, so at least two of them have the data.
+const safeReplicas = 3
+
+// NeededAsSpare reports whether this peer is a spare copy of keys that have too few replicas.
+func (r *Replica) NeededAsSpare(holders []region.Region) bool {
+	few := func(h region.Region) bool { return len(h.Peers) < safeReplicas }
+	return r.spareUntil != 0 && slices.ContainsFunc(holders, few)
+}
 
 // addCommitTerm puts the term of the entry at Commit into the LogTerm of each heartbeat. A receiver
 // that has lost a write may hold another entry at that index, and must not commit it. If the term
@@ -63,5 +80,5 @@ func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
 	return nil
 }
 
-// Retired reports whether this peer has contradicted its leader.
+// Retired reports whether this peer has contradicted its leader, or is a spare copy.
 func (r *Replica) Retired() bool { return r.retired != nil }

@@ -207,8 +207,17 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	}
 	p.unknown, p.replaced = true, p.ReplacedBy(e.Holders)
 	hasPeer := func(holder region.Region) bool { return s.peer(holder.ID) != nil }
-	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) {
+	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) && !p.NeededAsSpare(e.Holders) {
 		s.removeStale(p)
+	}
+}
+
+// removeReplaced destroys the replaced peers whose keys a newer region needs on this store.
+func (s *Store) removeReplaced(newer *region.Region) {
+	for _, p := range s.peers {
+		if p.replaced && p.Overlaps(newer.Range) && p.Region().Epoch.Version < newer.Epoch.Version {
+			s.removeStale(p)
+		}
 	}
 }
 

@@ -209,9 +209,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 		return err
 	}
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, header.Region.Merged...); found {
-		if old := s.peer(other); old.replaced && old.Region().Epoch.Version < header.Region.Epoch.Version {
-			s.removeStale(old) // the next snapshot finds the keys free
-		}
+		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
 	}
 	if err := s.checkDurable(header); err != nil {

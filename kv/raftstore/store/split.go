@@ -200,12 +200,13 @@ func (s *Store) stepEarlyVotes(p *peer) {
 
 // checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create the peer that a message is for: the
 // peer exists but does not run yet, or another region holds keys of its region, or would hold them again after a crash. Otherwise
-// there would be a peer without data, whose leader sends it snapshots that this store has to refuse.
+// there would be a peer without data, whose leader sends it snapshots that this store has to refuse. A peer that the
+// scheduler calls replaced is no obstacle, because the first snapshot removes it.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
 	}
-	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found {
+	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found && !s.peer(other).replaced {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
 	}
 	if !s.isDurable(*msg.Range) {

@@ -1,8 +1,8 @@
 // The removal of failed stores that had the majority of some regions: the steps of package recovery, for all stores.
 //
-//	ask ──► tombstones ──► stop all ──► plan ──► all save the plan ──► all apply it and resume ──► wait for the leaders
+//	ask ──► tombstones ──► stop all ──► plan ──► ask again if it loses more ──► resume each ──► wait for the leaders
 //
-// The stores keep all progress. A run that finds a saved plan finishes that one, because a store may have applied it.
+// Each run makes a new plan, from what the stores have now. Some of them may have carried out the plan of an earlier run.
 
 package admin
 
@@ -16,7 +16,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"reflect"
 	"slices"
 	"time"
 
@@ -38,7 +37,8 @@ type Recovery struct {
 	TLS       *security.TLS     // nil: plain connections
 	Transport http.RoundTripper // nil: TLS.Transport()
 	Out       io.Writer         // for the plan and the progress
-	// Confirm is called after the plan is shown, and before anything changes. Its error ends the recovery.
+	// Confirm is called after the plan is shown, and before anything changes. It is called again if
+	// the final plan loses more. Its error ends the recovery.
 	Confirm func() error
 }
 
@@ -49,24 +49,21 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	if err != nil {
 		return err
 	}
-	saved := savedPlan(states)
-	if saved != nil {
-		fmt.Fprintln(r.Out, "An earlier run was interrupted. This is its plan.")
-		r.show(saved.Plan)
-	} else if _, err := r.plan(ctx, states); err != nil {
+	preview, err := r.plan(ctx, states)
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(r.Out, "Stores %v can never return. Stores %v restart, and serve nothing meanwhile.\n", failed, slices.Sorted(maps.Keys(states)))
 	if err := r.Confirm(); err != nil {
 		return err
 	}
-	if err := r.run(ctx, failed, saved); err != nil {
+	if err := r.run(ctx, failed, preview); err != nil {
 		return fmt.Errorf("%w; stores may be stopped until you run this command again", err)
 	}
 	return nil
 }
 
-func (r Recovery) run(ctx context.Context, failed []uint64, saved *statusapi.RecoveryPlan) error {
+func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.Plan) error {
 	for _, id := range failed {
 		fmt.Fprintf(r.Out, "removing store %d, once it has been silent for 20 s\n", id)
 		err := retryStep(ctx, func(ctx context.Context) error {
@@ -76,48 +73,54 @@ func (r Recovery) run(ctx context.Context, failed []uint64, saved *statusapi.Rec
 			return err
 		}
 	}
-	if saved != nil {
-		if err := r.finish(ctx, saved); err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(failed, func(id uint64) bool { return saved.Stops[id] != 0 }) {
-			return r.awaitLeaders(ctx, failed)
-		}
-		fmt.Fprintln(r.Out, "A store of that plan has failed since, so another plan follows.")
-	}
-	states, err := r.stopAll(ctx)
+	stop, err := r.Scheduler.AllocID(ctx)
 	if err != nil {
 		return err
 	}
-	plan := &statusapi.RecoveryPlan{Stops: map[uint64]uint64{}}
-	for id, state := range states {
-		plan.Stops[id] = state.Stop
-	}
-	if savedPlan(states) != nil {
-		return errors.New("another removal of failed stores is running")
-	}
-	fmt.Fprintln(r.Out, "The stores have stopped. This is the final plan.")
-	if plan.Plan, err = r.plan(ctx, states); err != nil {
+	states, err := r.stopAll(ctx, stop)
+	if err != nil {
 		return err
 	}
+	fmt.Fprintln(r.Out, "The stores have stopped. This is the final plan.")
+	plan, err := r.plan(ctx, states)
+	if err != nil {
+		return err
+	}
+	if plan.LosesMoreThan(confirmed) {
+		fmt.Fprintln(r.Out, "This plan loses more than the one that you have confirmed.")
+		if err := r.Confirm(); err != nil {
+			return err
+		}
+	}
+	if err := r.allocateIDs(ctx, &plan); err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(states)) {
+		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", id)
+		if _, err := r.drive(ctx, id, "resume", statusapi.RecoveryState{Stop: stop, Plan: &plan}, 0); err != nil {
+			return err
+		}
+	}
+	return r.awaitLeaders(ctx, failed)
+}
+
+func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err error) {
 	for i := range plan.Rebuild {
 		if plan.Rebuild[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
 			return err
 		}
 	}
-	if err := r.finish(ctx, plan); err != nil {
-		return err
+	for i := range plan.Spares {
+		if plan.Spares[i].ID, err = r.Scheduler.AllocID(ctx); err != nil {
+			return err
+		}
 	}
-	return r.awaitLeaders(ctx, failed)
+	return nil
 }
 
 // stopAll stops all stores that are not tombstones, and returns their states. It lists the stores again after each one: as long as any
 // store runs, replicas may move to one that has joined since the survey.
-func (r Recovery) stopAll(ctx context.Context) (map[uint64]statusapi.RecoveryState, error) {
-	stop, err := r.Scheduler.AllocID(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
 	for states := map[uint64]statusapi.RecoveryState{}; ; {
 		stores, err := r.Scheduler.Stores(ctx)
 		if err != nil || len(stores) == 0 {
@@ -129,7 +132,7 @@ func (r Recovery) stopAll(ctx context.Context) (map[uint64]statusapi.RecoverySta
 		}
 		id := stores[at].Store.ID
 		fmt.Fprintf(r.Out, "stopping store %d\n", id)
-		if states[id], err = r.drive(ctx, id, "stop", statusapi.RecoveryState{Stop: stop}, func(s statusapi.RecoveryState) bool { return s.Stop != 0 }); err != nil {
+		if states[id], err = r.drive(ctx, id, "stop", statusapi.RecoveryState{Stop: stop}, stop); err != nil {
 			return nil, err
 		}
 	}
@@ -184,15 +187,6 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 	return states, nil
 }
 
-func savedPlan(states map[uint64]statusapi.RecoveryState) *statusapi.RecoveryPlan {
-	for _, id := range slices.Sorted(maps.Keys(states)) {
-		if plan := states[id].Plan; plan != nil {
-			return plan
-		}
-	}
-	return nil
-}
-
 // plan makes a plan and shows it.
 func (r Recovery) plan(ctx context.Context, states map[uint64]statusapi.RecoveryState) (recovery.Plan, error) {
 	infos, err := r.Scheduler.AllRegions(ctx)
@@ -231,42 +225,22 @@ func (r Recovery) show(plan recovery.Plan) {
 	}
 }
 
-// finish makes all stores save a plan, and only then apply it. It skips stores that have resumed, or were removed.
-func (r Recovery) finish(ctx context.Context, plan *statusapi.RecoveryPlan) error {
-	stores, err := r.Scheduler.Stores(ctx)
-	if err != nil {
-		return err
-	}
-	stores = slices.DeleteFunc(stores, func(s scheduler.StoreInfo) bool { return plan.Stops[s.Store.ID] == 0 })
-	for _, s := range stores {
-		stop := plan.Stops[s.Store.ID]
-		_, err := r.drive(ctx, s.Store.ID, "plan", statusapi.RecoveryState{Stop: stop, Plan: plan}, func(now statusapi.RecoveryState) bool {
-			return now.Stop != stop || reflect.DeepEqual(now.Plan, plan)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	for _, s := range stores {
-		fmt.Fprintf(r.Out, "rebuilding the regions of store %d\n", s.Store.ID)
-		stop := plan.Stops[s.Store.ID]
-		if _, err := r.drive(ctx, s.Store.ID, "resume", statusapi.RecoveryState{Stop: stop}, func(now statusapi.RecoveryState) bool { return now.Stop != stop }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// drive sends a request to a store until its state shows the result, and returns that state. The store may restart meanwhile.
-func (r Recovery) drive(ctx context.Context, id uint64, path string, req statusapi.RecoveryState, done func(statusapi.RecoveryState) bool) (state statusapi.RecoveryState, err error) {
+// drive sends a request to a store until the Stop in its state is want, and returns that state. The store may restart
+// meanwhile.
+func (r Recovery) drive(
+	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
+) (state statusapi.RecoveryState, err error) {
 	req.ClusterID, req.StoreID = r.Scheduler.ClusterID(), id
 	body, err := json.Marshal(req)
 	if err != nil {
 		return state, err
 	}
 	err = retryStep(ctx, func(ctx context.Context) (err error) {
-		if state, err = r.state(ctx, id); err != nil || done(state) {
+		if state, err = r.state(ctx, id); err != nil || state.Stop == want {
 			return err
+		}
+		if state.Stop > req.Stop {
+			return errors.New("another removal of failed stores has taken over")
 		}
 		if err := r.callStore(ctx, id, http.MethodPost, "/recovery/"+path, body, ignoreBody); err != nil {
 			return err
