@@ -37,7 +37,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	question.SetArgs(remove(both))
 	question.SetIn(strings.NewReader("no\n"))
 	question.SetOut(&shown)
-	require.ErrorContains(t, question.Execute(), "nothing was changed")
+	require.ErrorContains(t, question.Execute(), "no data was changed")
 	assert.Contains(t, shown.String(), fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
 
 	p := run(t, loggingOutput(t), remove(both, "--yes")...)

@@ -21,10 +21,11 @@ func (r *raft) addCommit(m *Message) {
 }
 
 // learnCommit commits the entry that a message of an election names, if this log has that entry.
-// A committed entry stays committed, so the term of the message doesn't matter. A leader commits
-// only by its own rule.
+// A committed entry stays committed, so the term of the message doesn't matter. Only a follower or
+// candidate that may have an uncommitted configuration change needs this.
 func (r *raft) learnCommit(m *Message) error {
-	if !m.Type.ofElection() || r.role == StateLeader || m.Commit <= r.log.committed {
+	needed := r.role != StateLeader && r.log.committed < r.log.lastConfIndex
+	if !needed || !m.Type.ofElection() || m.Commit <= r.log.committed {
 		return nil
 	}
 	has, err := r.log.matches(m.Commit, m.Hint)

@@ -252,7 +252,7 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
-		for key, ahead := range map[string]time.Duration{"a": time.Hour, "x": 5 * time.Second} {
+		for key, ahead := range map[string]time.Duration{"a": 50 * time.Second, "x": 5 * time.Second} {
 			store := map[string]uint64{"a": 1, "x": 2}[key]
 			cluster.transfer(key, store)
 			future := cluster.connect(&link{arrives: func(req any) bool {

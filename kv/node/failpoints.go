@@ -25,12 +25,25 @@ func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (en
 	if err := s.failPoints.Hit(beforeRead); err != nil {
 		return nil, err
 	}
-	return s.RaftStore.Snapshot(ctx, rc)
+	watcher := s.registration.system.watcher
+	if watcher == nil {
+		return s.RaftStore.Snapshot(ctx, rc)
+	}
+	taken := watcher.reads(ctx, rc)
+	snap, err := s.RaftStore.Snapshot(ctx, rc)
+	if err == nil {
+		taken(snap)
+	}
+	return snap, err
 }
 
 // Write implements server.Storage.
-func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
-	err := s.RaftStore.Write(ctx, rc, batch)
+func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (err error) {
+	if watcher := s.registration.system.watcher; watcher != nil {
+		ended := watcher.writes(ctx, rc, batch)
+		defer func() { ended(err) }()
+	}
+	err = s.RaftStore.Write(ctx, rc, batch)
 	if err == nil && s.failPoints.Hit(beforeResponse) != nil {
 		return &region.UndeterminedError{} // any other error would claim that nothing was written
 	}

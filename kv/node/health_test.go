@@ -387,7 +387,7 @@ func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
 	})
 }
 
-func TestFollowerThatHasLostAcknowledgedEntriesGetsThemAgain(t *testing.T) {
+func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
 	for _, writes := range []int{1, 100} { // with many, it needs a snapshot
 		inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
 			old := s.follower.copyDisk()
@@ -396,7 +396,7 @@ func TestFollowerThatHasLostAcknowledgedEntriesGetsThemAgain(t *testing.T) {
 			}
 			s.awaitConvergence()
 			s.follower.restartWith(func(*vfs.MemFS) { s.follower.disk = old })
-			s.await(noticeLimit, s.checkConverged)
+			s.awaitHealth()
 			s.other.takeDown(time.Hour, (*process).kill)
 			assert.NoError(s.t, s.put("k"))
 		})

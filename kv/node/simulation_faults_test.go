@@ -96,10 +96,12 @@ var faultKinds = map[string]action{
 		n.startScheduler()
 	},
 	"recovery of the scheduler": func(n *nemesis, _ *machine, _ time.Duration) {
-		if n.random.IntN(3) == 0 { // a scheduler needs some time to learn the regions
-			n.loseSchedulerRecords()
-			n.startScheduler()
-		}
+		n.loseSchedulerRecords()
+		n.startScheduler()
+	},
+	"clock of the scheduler jumps": func(n *nemesis, _ *machine, d time.Duration) {
+		n.clockError.Store(int64(oneOf(n.random, -time.Hour, 20*time.Second, 3*time.Minute, 48*time.Hour)))
+		time.AfterFunc(d, func() { n.clockError.Store(0) })
 	},
 	"death of a client": func(n *nemesis, _ *machine, _ time.Duration) {
 		c := oneOf(n.random, n.clients...)

@@ -19,15 +19,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
 	"tinykv/kv/client"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim/workload"
 	"tinykv/raft"
 	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
 	scheduler "tinykv/scheduler/server"
 )
 
@@ -44,6 +47,7 @@ var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
 	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done", "old reads failed",
 	"woken read", "woken prewrite", "woken lock",
+	"a store stays down", "retired-peer", "the recovery has ended",
 }
 
 func TestWholeNodes(t *testing.T) {
@@ -79,6 +83,7 @@ type simulation struct {
 
 func (s *simulation) run() {
 	random := s.newRandom()
+	s.watcher = newServerInvariants(s.t)
 	s.startRandomCluster(random)
 	faultTime := oneOf[time.Duration](random, 8, 8, 12, 12, 15, 30) * time.Second
 	s.maxFault = faultTime * 2 / 3
@@ -100,7 +105,99 @@ func (s *simulation) run() {
 	}
 	s.log.Info("the faults have ended")
 	s.logWaits()
+	if random.IntN(2) == 0 {
+		s.checkMajorityIsEnough(random)
+	}
 	s.checkRecovery(random)
+	if random.IntN(3) == 0 {
+		s.forgetWrites(random)
+		s.checkRecovery(random)
+	}
+}
+
+// checkMajorityIsEnough keeps a store down, often after all stores have lost power. The others must
+// serve all keys, unless a region has no majority without that store.
+func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
+	const downtime = 90 * time.Second
+	down := oneOf(random, s.machines...)
+	s.log.Info("a store stays down", "machine", down.ip)
+	down.takeDown(downtime, (*process).losePower)
+	if random.IntN(2) == 0 {
+		for _, m := range s.machines {
+			m.takeDown(time.Second, (*process).losePower)
+		}
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, downtime-10*time.Second)
+	defer cancel()
+	kv, _ := s.connect("10.0.3.3", client.Options{})
+	reader := workload.Client{History: s.history, ID: len(s.clients) + 1, KV: kv, Random: random}
+	if err := reader.ReadAll(ctx); err != nil && !s.isNeeded(down) {
+		require.NoError(s.t, err, "without machine %s; the view of health is:\n%v", down.ip, s.health())
+	}
+}
+
+// isNeeded reports whether some region has no majority without a machine, as far as the newest of its
+// other replicas knows. A key without any other replica needs the machine, too.
+func (s *simulation) isNeeded(down *machine) bool {
+	newest := map[uint64]replica.View{}
+	for _, m := range s.machines {
+		store := m.store()
+		if store == nil {
+			continue
+		}
+		for _, v := range store.Views() {
+			if old, known := newest[v.Region.ID]; !known || old.Applied.Index < v.Applied.Index {
+				newest[v.Region.ID] = v
+			}
+		}
+	}
+	hasMajority := func(v replica.View, voters []uint64) bool {
+		peer, _ := v.Region.PeerOn(down.id())
+		return !slices.Contains(voters, peer.ID) || len(voters) > 2
+	}
+	for _, v := range newest {
+		var voters []uint64
+		for _, p := range v.Region.Peers {
+			if v.Role(p.ID) != replica.Learner {
+				voters = append(voters, p.ID)
+			}
+		}
+		if !hasMajority(v, voters) || v.Joint != nil && !(hasMajority(v, v.Joint.Voters) && hasMajority(v, v.Joint.VotersOutgoing)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(s.regions(), func(r cluster.RegionInfo) bool {
+		return len(r.Region.Peers) == 1 && r.Region.Peers[0].StoreID == down.id()
+	})
+}
+
+// forgetWrites makes the disk of a store forget what it has synced for some seconds. That is outside
+// the fault model, so all other stores have every write by then. Often the store was cut off before,
+// so that the forgotten entries had replaced others.
+func (s *simulation) forgetWrites(random *rand.Rand) {
+	s.log.Info("a disk forgets")
+	kv, _ := s.connect("10.0.3.4", client.Options{})
+	writer := workload.Client{History: s.history, ID: len(s.clients) + 2, KV: kv, Random: random}
+	work := func() {
+		for range 6 {
+			ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+			_ = writer.Call(ctx) // the history has the outcome
+			cancel()
+		}
+	}
+	m := oneOf(random, s.machines...)
+	if leader := s.regions()[0].Leader.StoreID; random.IntN(3) > 0 {
+		m = s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.id() == leader })]
+	}
+	work()
+	m.cutOff(oneOf(random, 0, 8*time.Second, 8*time.Second), s.machines...)
+	work()
+	old := m.copyDisk()
+	work()
+	time.Sleep(10 * time.Second)
+	s.awaitConvergence()
+	m.restartWith(func(*vfs.MemFS) { m.disk = old })
+	time.Sleep(5 * time.Second)
 }
 
 // logWaits logs which kinds of requests have waited for a lock and were woken, in the stores that run now.
@@ -145,7 +242,18 @@ func (s *simulation) checkRecovery(random *rand.Rand) {
 	for range 3 {
 		require.NoError(s.t, last.Transact(ctx, 0), "after the faults")
 	}
+	s.checkTimestampsAdvance(ctx, kv)
 	s.awaitHealth()
+}
+
+// checkTimestampsAdvance checks that locks expire and garbage ages, whatever the scheduler's clock has done.
+func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Client) {
+	before, err := kv.Scheduler().Timestamp(ctx)
+	require.NoError(s.t, err)
+	time.Sleep(time.Second)
+	after, err := kv.Scheduler().Timestamp(ctx)
+	require.NoError(s.t, err)
+	require.GreaterOrEqual(s.t, after.Physical-before.Physical, int64(950), "milliseconds of timestamps in a second")
 }
 
 // awaitRecovery waits until the cluster has converged. Until then, the view of health must not be clean for long. The balancer's own moves
@@ -160,7 +268,7 @@ func (s *simulation) awaitRecovery() {
 			}
 			return nil
 		})
-		if err == nil || len(s.health()) > 0 {
+		if err == nil || len(s.curable()) > 0 {
 			quiet = time.Now()
 		}
 		require.Less(s.t, time.Since(quiet), noticeLimit, "the view of health is clean, but %v", err)
@@ -193,7 +301,7 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 		m := &simulatedClient{ip: fmt.Sprint("10.0.2.", id+1)}
 		s.clients = append(s.clients, m)
 		opts := client.Options{Batch: random.IntN(3) == 0, FollowerReads: random.IntN(4) == 0, Seed: random.Uint64()}
-		opts.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(s.loseCalls(lossPercent))}
+		opts.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(describeRequests, s.loseCalls(lossPercent))}
 		c := &workload.Client{History: s.history, ID: id, Random: s.newRandom()}
 		actors.Go(func() {
 			for ctx.Err() == nil {

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"context"
 	"net"
 	"os"
 	"slices"
@@ -12,18 +13,29 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding/gzip"
 
+	"tinykv/kv/engine"
 	"tinykv/kv/engine/open"
+	"tinykv/proto/kvrpcpb"
 )
 
 // system is the files, the network, the clock and the process of a node. Badger and the scheduler of a standalone store always use
 // the real ones.
 type system struct {
-	fs     vfs.FS
-	listen func(network, addr string) (net.Listener, error)
-	dial   []grpc.DialOption
-	clock  func() time.Duration // see raftstore.Options; nil: the machine's
-	fatal  func(error)          // see pebble.Options; nil: it ends the process
-	crash  func()               // ends the process as kill -9 does
+	fs      vfs.FS
+	listen  func(network, addr string) (net.Listener, error)
+	dial    []grpc.DialOption
+	clock   func() time.Duration // see raftstore.Options; nil: the machine's
+	fatal   func(error)          // see pebble.Options; nil: it ends the process
+	crash   func()               // ends the process as kill -9 does
+	watcher storageWatcher       // nil: none
+}
+
+// storageWatcher sees what the server asks of a replicated store, so that a simulation can check it.
+type storageWatcher interface {
+	// reads is called before a snapshot is taken, and its result is called with that snapshot.
+	reads(ctx context.Context, rc *kvrpcpb.Context) (taken func(engine.Snapshot))
+	// writes is called before a batch is written, and its result is called afterwards.
+	writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 
 var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: func() {

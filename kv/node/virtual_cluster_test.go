@@ -70,7 +70,8 @@ type virtualCluster struct {
 	machines []*machine
 	running  sync.WaitGroup // all goroutines of the test; they end with ctx
 
-	clockError atomic.Int64 // how far the scheduler's clock is ahead, as a time.Duration
+	watcher    storageWatcher // of all stores; may be nil
+	clockError atomic.Int64   // how far the scheduler's clock is ahead, as a time.Duration
 
 	log     *slog.Logger
 	logText bytes.Buffer // of all processes; guarded by the handler of log
@@ -248,7 +249,7 @@ func (p *process) run(disk *vfs.MemFS) {
 	cfg.system = system{
 		fs:     sizedDisk{errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), p.machine},
 		listen: p.sockets.listen, dial: p.sockets.dialOptions(),
-		clock: func() time.Duration { return time.Since(started) }, crash: p.losePower,
+		clock: func() time.Duration { return time.Since(started) }, crash: p.losePower, watcher: p.c.watcher,
 		fatal: func(err error) { p.exit(err); p.losePower() },
 	}
 	n, err := Start(p.alive, cfg)
@@ -427,11 +428,16 @@ func (c *virtualCluster) awaitHealth() {
 	c.t.Helper()
 	c.awaitConvergence()
 	c.await(noticeLimit, func() error {
-		if health := c.health(); len(health) > 0 {
+		if health := c.curable(); len(health) > 0 {
 			return errors.New(health.String())
 		}
 		return nil
 	})
+}
+
+// curable returns the view of health without the warning that timestamps are ahead: they never go back.
+func (c *virtualCluster) curable() cluster.Health {
+	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == "timestamps-ahead" })
 }
 
 // regions returns the regions that the scheduler knows, in the order of their keys.

@@ -407,6 +407,18 @@ func TestFastCommitsAreNotInTheFuture(t *testing.T) {
 	assert.Equal(t, uint64(second+1), allocated.Load(), "the store has asked only once")
 }
 
+func TestReadFarInTheFutureIsRefusedAndEndsNoFastCommits(t *testing.T) {
+	const hour = 3_600_000 << 18
+	storage, _ := newEngineStorage(t)
+	srv, _ := fastServer(t, storage)
+	read, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: hour, Key: []byte("other")})
+	assert.Contains(t, fmt.Sprint(read, err), "in the future")
+
+	resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
+	require.NoError(t, err)
+	assert.NotZero(t, resp.GetOnePcCommitTs())
+}
+
 func TestReadWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	blocked := blockingStorage{storage, make(chan struct{}, 1), make(chan struct{})}

@@ -16,6 +16,20 @@ func TestPessimisticLocks(t *testing.T) {
 			lock 12 14 a          -> WriteConflict(PessimisticRetry, 15)
 			lock 20 latest a      -> ErrBadTimestamp
 			lock 20 25 a          -> exists`,
+		"a commit at the timestamp of another commit": `
+			prewrite 15 k=U       -> ok
+			commit 15 20 k        -> ok
+			lock 10 25 k          -> exists
+			prewrite 10 k?=T --for-update=25 -> ok
+			commit 10 20 k        -> ErrBadTimestamp
+			commit 10 30 k        -> ok
+			get 20 k              -> U`,
+		"a commit at the timestamp of a rollback": `
+			rollback 20 k         -> ok
+			lock 10 25 k          -> none
+			prewrite 10 k?=T --for-update=25 -> ok
+			commit 10 20 k        -> ok
+			lock 20 30 k          -> PessimisticLockRolledBack`,
 		"a lock as of a time before the start": `
 			prewrite 5 a=0        -> ok
 			commit 5 8 a          -> ok

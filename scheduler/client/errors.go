@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/cluster"
 )
 
 // notLeaderTexts are the messages by which a scheduler says that another one leads.
@@ -89,6 +90,9 @@ func (c *Client) timeoutError(what string, ctx context.Context, last error) erro
 	text := last.Error()
 	if s, ok := status.FromError(last); ok {
 		text = s.Message()
+	}
+	if strings.Contains(text, cluster.ErrRecovering.Error()) {
+		return serverError{fmt.Sprintf("%s: %v", what, cluster.ErrRecovering), ctx.Err()}
 	}
 	advice := "is it running, and is the address right?"
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {

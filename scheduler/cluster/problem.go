@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -128,6 +129,9 @@ type StoreReport struct {
 // Recovering is the kind of problem of a scheduler that has lost its records. In the response to a
 // store's heartbeat, it asks for StoreReport.HighestMillis.
 const Recovering = "recovering"
+
+// ErrRecovering is why such a scheduler grants no timestamp or id yet.
+var ErrRecovering = errors.New("the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. Timestamps never go
 // back, so a later one is taken for a mistake.

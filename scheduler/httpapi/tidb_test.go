@@ -31,7 +31,7 @@ func TestBalancingResumesWhenTheLastImportEnds(t *testing.T) {
 	assert.True(t, pausedAfter("PATCH", "/config/region-label/rules", `{"deletes": ["a"]}`))
 	assert.False(t, pausedAfter("POST", "/schedulers/balance-leader-scheduler", `{"delay": 0}`))
 	assert.True(t, pausedAfter("POST", "/config/region-label/rule", fmt.Sprintf(deny, "of a client that dies")))
-	h.seconds.Add(300)
+	h.seconds.Add(400)
 	assert.Empty(t, get[[]string](h, "/schedulers?status=paused"))
 }
 

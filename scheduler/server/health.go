@@ -51,7 +51,7 @@ func (s *Server) Health() (cluster.Health, error) {
 	health := slices.Clone(*s.checked.Load())
 	if l, err := s.leading(); err == nil {
 		health = append(health, l.timestamps.health()...)
-		if l.recovering() {
+		if l.recovering.Load() {
 			health = append(health, recoveryProblem)
 		}
 	}

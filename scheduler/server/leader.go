@@ -47,8 +47,8 @@ type leader struct {
 	idsMu sync.Mutex // guards ids
 	ids   *cluster.IDs
 
-	recovered chan struct{} // closed unless a recovery waits for the stores
-	idsKnown  atomic.Bool   // false while a recovery has heard from no store
+	recovering atomic.Bool // timestamps wait for the reports of the stores: see lost_records.go
+	idsKnown   atomic.Bool // false while a recovery has heard from no store
 
 	regionsChanged chan struct{} // has capacity 1: regions must be saved
 	savedRegions   map[uint64]region.Epoch
@@ -99,11 +99,9 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		ids:            cluster.NewIDs(found.ids.Bound, 0),
 		regionsChanged: make(chan struct{}, 1), savedRegions: map[uint64]region.Epoch{}, stopping: make(chan struct{}),
 	}
-	s.reported, s.recovered = map[uint64]bool{}, make(chan struct{})
-	if !found.recovering {
-		s.idsKnown.Store(true)
-		close(s.recovered)
-	}
+	s.reported = map[uint64]bool{}
+	s.recovering.Store(found.recovering)
+	s.idsKnown.Store(!found.recovering)
 	for _, r := range found.regions {
 		s.savedRegions[r.ID] = r.Epoch
 	}

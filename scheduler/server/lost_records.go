@@ -10,7 +10,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -23,8 +22,6 @@ import (
 // recoveryMargin covers what the lost scheduler has allocated, and no store has seen. Timestamps
 // skip this time, and ids skip as many as it has milliseconds.
 const recoveryMargin = time.Minute
-
-var errRecovering = errors.New("the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // Recovery continues a cluster whose scheduler has lost its records. The stores report the rest.
 type Recovery struct {
@@ -52,35 +49,10 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 	return nil
 }
 
-// recovering reports whether timestamps wait for the reports of stores.
-func (l *leader) recovering() bool {
-	select {
-	case <-l.recovered:
-		return false
-	default:
-		return true
-	}
-}
-
-// awaitRecovery waits until timestamps may be granted. Errors: that of ctx; ErrNotLeader.
-func (l *leader) awaitRecovery(ctx context.Context) error {
-	if !l.recovering() {
-		return nil
-	}
-	select {
-	case <-l.recovered:
-		return nil
-	case <-l.stopping:
-		return ErrNotLeader
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // skipReported skips the ids and timestamps that a store reports during a recovery. It returns
 // whether the store has yet to report its highest timestamp.
 func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (missing bool, err error) {
-	if !l.recovering() {
+	if !l.recovering.Load() {
 		return false, nil
 	}
 	margin := recoveryMargin.Milliseconds()
@@ -103,14 +75,14 @@ func (l *leader) skipReported(ctx context.Context, stats *cluster.StoreStats) (m
 
 // maybeEndRecovery ends the recovery if enough stores have reported. Only the patrol calls it.
 func (l *leader) maybeEndRecovery() {
-	if !l.recovering() || !l.majoritiesHaveReported() {
+	if !l.recovering.Load() || !l.majoritiesHaveReported() {
 		return
 	}
 	if err := save(l, map[string]any{recordRecovering: false}); err != nil {
 		l.log.Error("could not save the end of the recovery", "err", err)
 		return
 	}
-	close(l.recovered)
+	l.recovering.Store(false)
 	l.log.Info("the stores have reported, the recovery has ended")
 }
 

@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -12,29 +11,22 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// recovery is of cluster 42. Its time is later than all that the clocks of these tests show.
-func recovery() *server.Recovery {
-	return &server.Recovery{ClusterID: 42, After: time.Now().Add(time.Hour)}
-}
+func recovery() *server.Recovery { return &server.Recovery{ClusterID: 42} }
 
-// assertContinuesAt asserts that ids and timestamps continue at a time.
-func assertContinuesAt(t *testing.T, r *running, at time.Time) {
+// assertWaitsForStores asserts that a scheduler allocates no id, and says why.
+func assertWaitsForStores(t *testing.T, r *running) {
 	t.Helper()
-	id, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
+	_, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
+	assert.ErrorContains(t, err, "waits for the reports of the stores")
+	health, err := r.server.Health()
 	require.NoError(t, err)
-	assert.GreaterOrEqual(t, id.GetId(), uint64(at.UnixMilli()))
-	stream, err := r.Tso(t.Context())
-	require.NoError(t, err)
-	require.NoError(t, stream.Send(&pdpb.TsoRequest{Header: header(), Count: 1}))
-	ts, err := stream.Recv()
-	require.NoError(t, err)
-	assert.GreaterOrEqual(t, ts.GetTimestamp().GetPhysical(), at.UnixMilli())
+	assert.True(t, health.Has("recovering"), "%v", health)
 }
 
 func TestStoresJoinARecoveredCluster(t *testing.T) {
 	lost := recovery()
 	r := runWith(t, server.Options{Member: newMember(), Recover: lost})
-	assertContinuesAt(t, r, lost.After)
+	assertWaitsForStores(t, r)
 
 	// A store registers when the scheduler doesn't know it. It must not create a region of all keys.
 	heartbeat, err := r.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
@@ -47,6 +39,12 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: store})
 	require.NoError(t, err)
 	assert.Nil(t, put.GetHeader().GetError())
+
+	_, err = r.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
+	require.NoError(t, err)
+	id, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
+	require.NoError(t, err)
+	assert.Greater(t, id.GetId(), uint64(1e12), "ids continue at the milliseconds since 1970")
 }
 
 func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
@@ -55,7 +53,7 @@ func TestOldCopyIsRecoveredWithItsStores(t *testing.T) {
 	bootstrap(t, r)
 	require.NoError(t, r.server.Close(t.Context()))
 	r = runWith(t, server.Options{Member: member, Recover: lost})
-	assertContinuesAt(t, r, lost.After)
+	assertWaitsForStores(t, r)
 	store, err := r.GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 1})
 	require.NoError(t, err)
 	assert.Equal(t, "kv:1", store.GetStore().GetAddress())

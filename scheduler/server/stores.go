@@ -36,7 +36,7 @@ func (s *Server) AllocID(_ context.Context, req *pdpb.AllocIDRequest) (*pdpb.All
 // allocIDs allocates count consecutive ids and returns the first.
 func (l *leader) allocIDs(count uint64) (first uint64, err error) {
 	if !l.idsKnown.Load() {
-		return 0, errRecovering
+		return 0, cluster.ErrRecovering
 	}
 	l.idsMu.Lock()
 	defer l.idsMu.Unlock()

@@ -138,8 +138,8 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 		if err != nil {
 			return err
 		}
-		if err := l.awaitRecovery(stream.Context()); err != nil {
-			return toStatus(err)
+		if l.recovering.Load() {
+			return toStatus(cluster.ErrRecovering) // clients try again
 		}
 		start := time.Now()
 		grant, err := l.timestamps.get(stream.Context(), req.GetCount())

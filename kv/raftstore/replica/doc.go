@@ -55,9 +55,11 @@
 // merge.go.
 //
 // R11 - Members. The leader proposes no change that would leave the responding voters without a majority. A joint change replaces
-// a voter with a learner. See member.go and joint.go.
+// a voter with a learner. The commit of a change is synced before anything relies on it. See member.go and joint.go.
 //
 // R12 - Checksums. A log entry makes every replica compute the checksum of its data at that index. See checksum.go.
+//
+// R13 - Lost writes. A peer whose log contradicts a heartbeat retires. See retire.go.
 //
 // # Order of effects
 //

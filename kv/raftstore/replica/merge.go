@@ -21,6 +21,7 @@
 //   - The source is rolled back although the target has merged it, or will. A store that got a snapshot of the target sees a
 //     newer epoch, but not what changed it. So each region names the regions most recently merged into it (region.Region.Merged).
 //     If the source is not among them, and the epoch is newer, then CommitMerge can never be applied.
+//   - The store has destroyed the source before the target's peer could apply the merge. That peer asks for a snapshot.
 //   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither can be committed, and both are rolled back.
 //   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and the store destroys its peer of
 //     the source.
@@ -326,7 +327,8 @@ func (r *Replica) RollbackMerge() {
 func (r *Replica) PassLeadership() {
 	status := r.node.Status()
 	others := slices.DeleteFunc(status.ConfState.Voters, func(id uint64) bool { return id == r.peer.ID })
-	if r.node.IsLeader() && status.Transferee == raft.None && len(others) > 0 {
+	hasTicked := r.followers.ticks > 0 // if no peer can use the leadership, it must not circle without a pause
+	if r.node.IsLeader() && hasTicked && status.Transferee == raft.None && len(others) > 0 {
 		_ = r.node.TransferLeader(others[r.cfg.Rand.IntN(len(others))])
 	}
 }

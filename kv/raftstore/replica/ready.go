@@ -66,7 +66,7 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	for _, messages := range [][]Message{w.Immediate[immediate:], w.Deferred[deferred:]} {
 		r.addRange(messages)
 		r.addIncarnation(messages)
-		r.addCommitTerm(messages)
+		r.nameCommittedEntry(messages)
 	}
 }
 

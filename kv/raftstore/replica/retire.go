@@ -35,10 +35,10 @@ func (r *Replica) NeededAsSpare(holders []region.Region) bool {
 	return r.spareUntil != 0 && slices.ContainsFunc(holders, few)
 }
 
-// addCommitTerm puts the term of the entry at Commit into the LogTerm of each heartbeat. A receiver
-// that has lost a write may hold another entry at that index, and must not commit it. If the term
-// can't be read, the heartbeat commits nothing.
-func (r *Replica) addCommitTerm(messages []Message) {
+// nameCommittedEntry makes each heartbeat name the entry that it commits, by Index and LogTerm, as
+// an append does. A receiver that has lost a write may hold another entry at that index, and must
+// not commit it. If the term can't be read, the heartbeat commits nothing.
+func (r *Replica) nameCommittedEntry(messages []Message) {
 	for i := range messages {
 		m := &messages[i].Raft
 		if m.Type != raft.MsgHeartbeat {
@@ -49,7 +49,7 @@ func (r *Replica) addCommitTerm(messages []Message) {
 			m.Commit = 0
 			continue
 		}
-		m.LogTerm = term
+		m.Index, m.LogTerm = m.Commit, term
 	}
 }
 
@@ -59,12 +59,12 @@ func (r *Replica) checkHeartbeat(m *raft.Message) error {
 	if m.Type != raft.MsgHeartbeat || m.Term < r.node.Term() || m.LogTerm == 0 {
 		return nil
 	}
-	term, err := r.node.TermOf(m.Commit)
+	term, err := r.node.TermOf(m.Index)
 	switch {
 	case errors.Is(err, raft.ErrUnavailable):
-		return fmt.Errorf("it has acknowledged entry %d, but its log ends at %d", m.Commit, r.node.LastIndex())
+		return fmt.Errorf("it has acknowledged entry %d, but its log ends at %d", m.Index, r.node.LastIndex())
 	case err == nil && term != m.LogTerm:
-		return fmt.Errorf("its entry %d has term %d, but the leader's has term %d", m.Commit, term, m.LogTerm)
+		return fmt.Errorf("its entry %d has term %d, but the leader's has term %d", m.Index, term, m.LogTerm)
 	}
 	return nil
 }

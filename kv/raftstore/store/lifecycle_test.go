@@ -242,9 +242,8 @@ func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
 	assert.True(t, responses[1].Raft.Reject)
 }
 
-// A crash before any write leaves a peer with all its data, or none of it and no log.
+// The peer knows of its removal after a crash before any write, so it ends without data and log.
 func TestCrashWhileDestroyingPeer(t *testing.T) {
-	kept, destroyed := 0, 0
 	for write := range 6 {
 		c := storetest.New(t, storetest.Options{})
 		leader, s := c.Elect(1), c.Store(3)
@@ -266,17 +265,10 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 			s.Start()
 		}
 		c.Tick(60)
-		if s.Core.Stats().Peers == 1 { // the removal was not durable
-			kept++
-			assert.Equal(t, leader.Pairs(), s.Pairs())
-			continue
-		}
-		destroyed++
+		assert.Zero(t, s.Core.Stats().Peers)
 		assert.Empty(t, s.Pairs())
 		assert.Empty(t, logs(s))
 	}
-	assert.NotZero(t, kept)
-	assert.Greater(t, destroyed, 2)
 }
 
 // A sync of the data that started before the peer was destroyed does not cover the deletion of its data.

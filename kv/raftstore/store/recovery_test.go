@@ -215,6 +215,11 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 
 // The new region has merged and split since, so its snapshot has none of the keys that the old split gives it.
 func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T) {
+	t.Run("the snapshot arrives first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, true) })
+	t.Run("the split is committed first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, false) })
+}
+
+func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	c.MustSucceed(leader.Split(1, "t"))
@@ -237,6 +242,9 @@ func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T)
 	require.Equal(t, "t", string(s.View().Region.Range.End))
 	pairs := &engine.Batch{}
 	pairs.Put(engine.Default, []byte("v"), []byte("1"))
+	if !snapshotFirst {
+		c.DeliverHeld()
+	}
 	s.ReceiveSnapshot(h, pairs)
 	c.DeliverHeld()
 	c.Run()

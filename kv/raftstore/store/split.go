@@ -200,13 +200,15 @@ func (s *Store) stepEarlyVotes(p *peer) {
 
 // checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create the peer that a message is for: the
 // peer exists but does not run yet, or another region holds keys of its region, or would hold them again after a crash. Otherwise
-// there would be a peer without data, whose leader sends it snapshots that this store has to refuse. A peer that the
-// scheduler calls replaced is no obstacle, because the first snapshot removes it.
+// there would be a peer without data, whose leader sends it snapshots that this store has to refuse.
+//
+// A peer that may be stale is no obstacle. Only the leader of the new region can prove it stale to
+// the scheduler, and that leader may need the vote of this store.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
 	}
-	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found && !s.peer(other).replaced {
+	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found && !s.peer(other).maybeStale() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
 	}
 	if !s.isDurable(*msg.Range) {
@@ -214,6 +216,9 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 	}
 	return nil
 }
+
+// maybeStale reports whether the region of the peer may be gone.
+func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() }
 
 // overlappingRegion returns another region whose running peer holds keys of a range, except for merged ones.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {

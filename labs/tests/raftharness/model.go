@@ -190,9 +190,22 @@ func (m *member) receive(msg raft.Message) {
 		case msg.Type == raft.MsgPreVoteResp && msg.Term == 0: // a rejection before the first term, which counts as lost
 		default:
 			m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
+			m.learnCommit(&msg)
 			m.stepped(&msg)
 		}
 	})
+}
+
+// learnCommit follows given code: a message of an election names a committed entry, and the node may
+// commit that entry too. The other checks see the step without that effect.
+func (m *member) learnCommit(msg *raft.Message) {
+	ofElection := slices.Contains([]raft.MessageType{raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp}, msg.Type)
+	if !ofElection || msg.Commit <= m.commit || msg.Commit > m.last() || m.log[msg.Commit].Term != msg.Hint {
+		return
+	}
+	if m.now.HardState.Commit == msg.Commit {
+		m.commit, m.before.HardState.Commit = msg.Commit, msg.Commit
+	}
 }
 
 // stepped follows a message: first its term (§5.1), then its type.

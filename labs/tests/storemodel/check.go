@@ -285,6 +285,10 @@ func (n *node) readLogs() {
 	}
 }
 
+// mayCommitChange reports whether a new commit index may cover a membership change, as far as the
+// store can tell. Given code syncs such an index. After a restart, any entry may be a change.
+func (n *node) mayCommitChange() bool { return n.starts > 1 || n.changesMembers }
+
 func (n *node) checkLogWrite(synced bool) {
 	before := n.logs
 	n.readLogs()
@@ -294,6 +298,7 @@ func (n *node) checkLogWrite(synced bool) {
 		installs := log.Install != nil && (old.Install == nil || old.Install.File != log.Install.File)
 		must = must || installs || log.Last != old.Last || log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
 		may = may || log.Last.Index == 0 || old.Install != nil && log.Install == nil // a new owner, or the end of an installation
+		may = may || log.Hard.Commit > old.Hard.Commit && n.mayCommitChange()
 		if !installs && old.Last.Index > 0 && log.Truncated != old.Truncated {
 			n.check(old.Truncated.Index < log.Truncated.Index && log.Truncated.Index <= n.durableRecords[id].applied, "2cb.9 2cb.11",
 				"the log of region %d is compacted only up to %d, which is durable in the data store", id, n.durableRecords[id].applied)

@@ -317,6 +317,7 @@ func (w *world) changePeer(h *history) {
 	case !member:
 		peer, kind = w.newPeer(on), explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
 	case odd > 4 && len(s.conf.Learners) > 0 && slices.Contains(s.conf.Voters, peer.ID):
+		w.changesMembers = true
 		rc, learner := n.context(h), region.Peer{ID: s.conf.Learners[0], StoreID: s.conf.Learners[0] % 10}
 		n.request(fmt.Sprintf("move the vote of region %d from %v to %v", s.ID, peer, learner), rc, false, nil, func(id uint64) store.Event {
 			return store.ReplaceVoter{ID: id, RequestContext: rc, Voter: peer, Learner: learner}
@@ -327,11 +328,7 @@ func (w *world) changePeer(h *history) {
 }
 
 func (n *node) changePeer(h *history, kind raft.ConfChangeType, peer region.Peer) *request {
-	// A known limit: if one of two voters is removed and destroyed, and the other one loses that commit index, no quorum is left
-	// (handout 3ba, question 1). So such a voter is demoted first.
-	if voters := h.last().conf.Voters; kind == raft.ConfChangeRemoveNode && len(voters) == 2 && slices.Contains(voters, peer.ID) {
-		kind = raft.ConfChangeAddLearner
-	}
+	n.changesMembers = true
 	var impossible *refusal
 	rc, peers := n.context(h), n.known(h).Peers
 	clash := slices.ContainsFunc(peers, func(p region.Peer) bool { return (p.ID == peer.ID) != (p.StoreID == peer.StoreID) })

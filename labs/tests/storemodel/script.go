@@ -89,6 +89,8 @@ type world struct {
 	serial uint64 // numbers values, starts, regions and peers
 	story  []string
 
+	changesMembers bool // a membership change has been requested
+
 	// Most events concern the same store and the same region as the last one, so that they add up.
 	victim *node
 	region *history

@@ -213,12 +213,14 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 		return k, &txn.TxnLockNotFoundError{StartTS: start, Key: []byte(key)}
 	case commitTS < l.MinCommitTS:
 		return k, &txn.CommitTSExpiredError{StartTS: start, CommitTS: commitTS, MinCommitTS: l.MinCommitTS, Key: []byte(key)}
+	case k.at(commitTS).StartTS != 0 && k.at(commitTS).Kind != mvcc.KindRollback: // another transaction has committed there
+		return k, txn.ErrBadTimestamp
 	}
 	w := mvcc.Write{Kind: mvcc.KindLock, StartTS: start, LastChange: l.LastChange}
 	if l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete {
 		w = mvcc.Write{Kind: l.Kind, StartTS: start, ShortValue: l.ShortValue}
 	}
-	w.OverlappedRollback = k.at(commitTS).Kind == mvcc.KindRollback && (l.AsyncCommit || o.after[key].at(commitTS).OverlappedRollback)
+	w.OverlappedRollback = k.at(commitTS).Kind == mvcc.KindRollback
 	k.Lock = nil
 	return k.with(commitTS, w), nil
 }

@@ -1,4 +1,4 @@
-// Members that disappear although the region needs them.
+// A majority is enough, also during and after changes of the members.
 
 package store_test
 
@@ -11,12 +11,10 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
-	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
-// The guide says that a region of three voters has no such limit.
-func TestThreeVotersSurviveAPowerFailureAndTheLossOfOneStore(t *testing.T) {
+func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 4})
 	s1 := c.Elect(1)
 	c.MustSucceed(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 4)))
@@ -28,41 +26,12 @@ func TestThreeVotersSurviveAPowerFailureAndTheLossOfOneStore(t *testing.T) {
 		c.Store(id).Start()
 	}
 	c.Tick(600)
-	assert.True(t, s1.Leads() || c.Store(2).Leads(), "two of the three voters run; store 1 believes in %v", s1.View().Region.Peers)
+	assert.True(t, s1.Leads() || c.Store(2).Leads(),
+		"two of the three voters run; store 1 believes in %v", s1.View().Region.Peers)
 }
 
-// Seed 3394 again. The store catches up slowly: heartbeats arrive before the appends do.
-func slowCatchUp(m *replica.Message) storetest.Delivery {
-	if m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
-		return storetest.Drop
-	}
-	return storetest.Deliver
-}
-
-func TestSourceStaysForATargetThatASplitWillCreate(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Regions: 2})
-	s1, s3 := c.Elect(1), c.Store(3)
-	c.Isolate(s3)
-	c.MustSucceed(s1.Split(1, "a5")) // 3: [a5, b)
-	c.Tick(5)
-	c.Heal()
-	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 2 {
-			return storetest.Deliver
-		}
-		return slowCatchUp(m)
-	}
-	c.MustSucceed(s1.Merge(2, 3))
-	c.Tick(120)
-	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(3)}})
-	c.Run()
-	c.Heal()
-	c.Tick(300)
-	assert.False(t, s3.View(3).Removed, "a member has destroyed itself; the leader calls these peers down: %v", s1.View(3).Down)
-}
-
-// As etcd's issue 12359. Store 3 knows that the learner on store 4 has been promoted, and needs its vote. The learner has a longer log,
-// and doesn't know. Store 2 is behind. Then the leader fails for good.
+// As in etcd's issue 12359. Store 3 knows that the learner on store 4 is promoted, and needs its vote.
+// The learner has a longer log, and doesn't know. Store 2 is behind. Then the leader fails for good.
 func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	for _, change := range []string{"a move", "a promotion"} {
 		t.Run(change, func(t *testing.T) {
@@ -92,7 +61,26 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 			s1.Crash(storetest.KeepAll)
 			c.Heal()
 			c.Tick(3000)
-			assert.True(t, c.Store(2).Leads() || c.Store(3).Leads() || c.Store(4).Leads(), "three of four stores run, and reach each other:\n%s", c)
+			assert.True(t, c.Store(2).Leads() || c.Store(3).Leads() || c.Store(4).Leads(),
+				"three of four stores run, and reach each other:\n%s", c)
 		})
 	}
+}
+
+// The removed peer destroys itself soon after it has heard of the commit, and can never vote again.
+func TestRemovedPeerHearsOfTheCommitOnlyWhenThatIsDurable(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 2})
+	s1 := c.Elect(1)
+	at := s1.Applied().Index + 1
+	c.Before = func(s *storetest.Store, e store.Effect) {
+		if _, writes := e.(store.WriteLog); writes && s == s1 && s.LogState(1).Last.Index == at {
+			s.Crash(storetest.LoseUnsynced)
+		}
+	}
+	s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2))
+	c.Tick(100)
+	c.Before = nil
+	s1.Start()
+	c.Tick(100)
+	assert.True(t, s1.Leads() || c.Store(2).Leads(), "both stores run:\n%s", c)
 }

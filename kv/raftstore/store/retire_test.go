@@ -1,4 +1,5 @@
-// A follower whose disk has lost its last synced write: a disk that lies, or damage in the last block after a power failure.
+// Followers whose disk has lost its last synced write: the disk lies, or a power failure has damaged
+// the last block.
 
 package store_test
 
@@ -12,6 +13,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
@@ -49,19 +51,20 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 	c.Tick(300)
 	read := s1.ReplicaRead("a")
 	c.Tick(5)
-	assert.Equal(t, s2.Pairs(), s1.Pairs(), "the replicas")
-	if read.OK() {
-		assert.Equal(t, []string{"committed"}, read.Values, "a follower read")
-	}
+	assert.ErrorContains(t, s1.View().Retired, "the leader's has term")
+	assert.NotEqual(t, "never committed", s1.Get("a"))
+	assert.Error(t, read.Err(), "a follower read")
+	assert.Equal(t, []uint64{11}, s2.View().Down)
 
-	c.Store(3).Crash(storetest.KeepAll)
-	put := s2.Put("c", "1")
-	c.Tick(300)
-	assert.True(t, put.OK(), "two of three stores run; the leader calls these peers pending: %v", s2.View().Pending)
+	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 1)))
+	c.MustSucceed(s2.ChangePeer(raft.ConfChangeAddNode, region.Peer{ID: 21, StoreID: 1}))
+	c.Tick(100)
+	assert.Equal(t, s2.Pairs(), s1.Pairs(), "its replacement")
 }
 
-// lostWrite returns a cluster in which only store 2, the leader, and store 3 had the acknowledged write x, and store 3 has lost it. It has
-// then heard of the loss from a heartbeat, and the leader has crashed. Store 1 has a stale tail of this many entries.
+// lostWrite returns a cluster in which only store 2, the leader, and store 3 had the acknowledged
+// write x, and store 3 has lost it. A heartbeat has told store 3 of the loss, and the leader has
+// crashed. Store 1 has a stale tail of this many entries.
 func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	c = storetest.New(t, storetest.Options{})
 	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
@@ -77,7 +80,7 @@ func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	s3.Start()
 	c.Network, c.Sent = storetest.DropTypes(raft.MsgApp), nil
 	c.Tick(1, s2)
-	require.True(t, c.SentBy(s3, raft.MsgHeartbeatResp)[0].Raft.Reject, "store 3 has noticed the loss")
+	require.ErrorContains(t, s3.View().Retired, "its log ends at")
 	s2.Crash(storetest.KeepAll)
 	c.Heal()
 	return c
@@ -92,7 +95,6 @@ func assertWriteSurvives(t *testing.T, c *storetest.Cluster) {
 	assert.Equal(t, []string{"acknowledged"}, read.Values)
 }
 
-// Passes: it shows that the guard works in the simplest case.
 func TestFollowerThatKnowsOfItsLossVotesForNoShorterLog(t *testing.T) {
 	assertWriteSurvives(t, lostWrite(t, 0))
 }
@@ -101,8 +103,8 @@ func TestFollowerThatKnowsOfItsLossVotesForNoStaleLog(t *testing.T) {
 	assertWriteSurvives(t, lostWrite(t, 2))
 }
 
-// The guide admits that a write can be lost if an election comes first. The old leader has applied it. It must be repaired, or stop.
-func TestReplicaThatContradictsItsLeaderIsRepairedOrStops(t *testing.T) {
+// A write can be lost if an election comes before the first heartbeat. The old leader has applied it.
+func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
 	c.Isolate(s2)
@@ -112,10 +114,8 @@ func TestReplicaThatContradictsItsLeaderIsRepairedOrStops(t *testing.T) {
 	s3.Start()
 	c.ElectBehind(s1, s2)
 	c.Heal()
-	s1.MayFail = true
 	s2.MustPut("y", "2")
 	c.Tick(600)
-	if s1.Err == nil {
-		assert.Equal(t, s2.Pairs(), s1.Pairs(), "down: %v, pending: %v", s2.View().Down, s2.View().Pending)
-	}
+	assert.Error(t, s1.View().Retired)
+	assert.Equal(t, "1", s1.Get("x"))
 }

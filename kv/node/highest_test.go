@@ -1,0 +1,103 @@
+// Timestamps and ids after the scheduler's clock has jumped, and after it has lost its records.
+
+package node
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/client"
+	"tinykv/scheduler/balance"
+)
+
+func (s *scene) commit(value string) {
+	require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte(value)) }))
+}
+
+func (s *scene) committed() string {
+	x, err := s.kv.Begin(s.ctx)
+	require.NoError(s.t, err)
+	value, _, err := x.Get(s.ctx, []byte("t"))
+	require.NoError(s.t, err)
+	return string(value)
+}
+
+func (s *scene) recoverScheduler() {
+	s.loseSchedulerRecords()
+	s.startScheduler()
+}
+
+func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.recoverScheduler()
+		s.commit("old")
+		s.restartScheduler(nil)
+		s.commit("new")
+		s.recoverScheduler()
+		assert.Equal(s.t, "new", s.committed())
+	})
+}
+
+func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.clockError.Store(int64(48 * time.Hour))
+		s.recoverScheduler()
+		s.commit("new")
+		created, _, err := s.kv.Scheduler().SplitRegions(s.ctx, [][]byte{[]byte("m")})
+		require.NoError(s.t, err)
+		s.awaitConvergence()
+
+		s.leader.takeDown(forGood, (*process).losePower)
+		s.follower.takeDown(time.Second, (*process).losePower)
+		s.other.takeDown(time.Second, (*process).losePower)
+		s.clockError.Store(0)
+		s.recoverScheduler()
+		id, err := s.kv.Scheduler().AllocID(s.ctx)
+		require.NoError(s.t, err)
+		assert.Greater(s.t, id, created[0])
+		assert.Equal(s.t, "new", s.committed())
+	})
+}
+
+func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.follower.takeDown(forGood, (*process).kill)
+		s.other.takeDown(time.Minute, (*process).kill)
+		s.recoverScheduler()
+		s.restartScheduler(nil)
+		ctx, cancel := context.WithTimeout(s.ctx, 30*time.Second)
+		defer cancel()
+		_, err := s.kv.Scheduler().Timestamp(ctx)
+		assert.Error(s.t, err)
+		s.awaitProblem("recovering", nil)
+		time.Sleep(30 * time.Second)
+		s.commit("new")
+	})
+}
+
+func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.clockError.Store(int64(48 * time.Hour))
+		s.commit("new")
+		time.Sleep(15 * time.Second)
+		s.clockError.Store(0)
+		before, err := s.kv.Scheduler().Timestamp(s.ctx)
+		require.NoError(s.t, err)
+		s.other.takeDown(forGood, (*process).kill)
+		time.Sleep(100 * time.Second)
+		after, err := s.kv.Scheduler().Timestamp(s.ctx)
+		require.NoError(s.t, err)
+		assert.InDelta(s.t, 99_000, after.Physical-before.Physical, 100)
+		assert.Contains(s.t, s.health().String(), "timestamps are 48h0m0s ahead")
+		assert.True(s.t, s.health().Has("disconnected"), "the scheduler still notices a dead store")
+		assert.False(s.t, s.health().Has("clock-offset"))
+	})
+}

@@ -1,0 +1,137 @@
+// A majority is enough, and nothing deletes the last copy: cases on whole nodes.
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/tools/admin"
+	"tinykv/scheduler/balance"
+	scheduler "tinykv/scheduler/server"
+)
+
+func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
+		time.Sleep(time.Minute)
+		for _, m := range []*machine{s.follower, s.other} { // the leader stays, or its successor would flush its data
+			id := s.regions()[0].Region.ID
+			_, err := s.currentScheduler().Schedule(func(st scheduler.State) ([]balance.Operator, error) {
+				return st.Balancer.MoveReplica(st.Cluster, id, m.id(), 0, st.Now)
+			})
+			require.NoError(s.t, err)
+			require.NoError(s.t, s.currentScheduler().Configure(scheduler.Settings{"max-replicas": "3"}))
+			time.Sleep(time.Second)
+		}
+		s.schedulerOptions.Balance.Replicas = 3
+		s.awaitConvergence()
+		time.Sleep(time.Minute)
+
+		isEmpty := func(m *machine) bool { return len(m.store().Views()) == 0 }
+		holders := slices.DeleteFunc(slices.Clone(s.machines), isEmpty)
+		holders[0].takeDown(forGood, (*process).kill)
+		holders[1].takeDown(time.Second, (*process).kill)
+		holders[2].takeDown(time.Second, (*process).kill)
+		time.Sleep(5 * time.Second)
+		assert.NoError(s.t, s.put("k"), "four of five stores run; health: %v", s.health())
+	})
+}
+
+// The copy of the disk lacks the write that has replaced the uncommitted tail of an old leader.
+func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
+	skipIfShort(t)
+	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		old := s.leader
+		require.NoError(s.t, s.put("k"))
+		old.cutOff(20*time.Second, s.follower, s.other)
+		for i := range 3 {
+			s.running.Go(func() { _ = s.put(fmt.Sprint("undetermined", i)) })
+		}
+		time.Sleep(15 * time.Second)
+		require.NoError(s.t, s.put("acknowledged"))
+		disk := old.copyDisk()
+		s.awaitConvergence()
+		old.restartWith(func(*vfs.MemFS) { old.disk = disk })
+		time.Sleep(5 * time.Second)
+		s.awaitHealth()
+		s.other.takeDown(forGood, (*process).kill)
+		time.Sleep(5 * time.Second)
+		assert.NoError(s.t, s.put("k"), "two of three stores run")
+	})
+	assert.Contains(t, log, "retired-peer")
+}
+
+// Two survivors have all data. The store that the plan has chosen fails: before any store has the
+// plan, before the second store has it, or after the command has ended.
+func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
+	skipIfShort(t)
+	for resumed := range 3 {
+		inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
+			var failed []uint64
+			for _, m := range s.machines[2:] {
+				failed = append(failed, m.id())
+				m.takeDown(forGood, (*process).kill)
+			}
+			kv, network := s.connectAdministrator()
+			ctx, interrupt := context.WithCancel(s.ctx)
+			defer interrupt()
+			var out bytes.Buffer
+			r := admin.Recovery{Scheduler: kv.Scheduler(), Out: &out, Confirm: func() error { return nil }}
+			stores := map[string]bool{}
+			r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
+				if req.URL.Path == "/recovery/resume" {
+					stores[req.URL.Host] = true
+				}
+				if len(stores) > resumed {
+					interrupt()
+					return nil, context.Canceled
+				}
+				return network.RoundTrip(req)
+			})
+			_ = r.RemoveFailedStores(ctx, failed)
+			time.Sleep(time.Minute)
+			chosen := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool {
+				return strings.Contains(out.String(), fmt.Sprintf("on store %d:", m.id()))
+			})]
+			chosen.takeDown(forGood, (*process).kill)
+
+			r.Transport = network
+			require.NoError(s.t, r.RemoveFailedStores(s.ctx, append(failed, chosen.id())))
+			_, found, err := kv.Raw().Get(s.ctx, []byte("k"))
+			require.NoError(s.t, err)
+			assert.True(s.t, found, "after %d stores had resumed:\n%s", resumed, out.String())
+		})
+	}
+}
+
+func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.other.takeDown(forGood, (*process).kill)
+		kv, network := s.connectAdministrator()
+		var out bytes.Buffer
+		questions := 0
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out, Confirm: func() error {
+			if questions++; questions == 2 {
+				return context.Canceled
+			}
+			s.follower.takeDown(forGood, (*process).kill) // another administrator gives this store up
+			time.Sleep(time.Minute)
+			return s.currentScheduler().RemoveFailedStore(s.follower.id())
+		}}
+		assert.ErrorIs(s.t, r.RemoveFailedStores(s.ctx, []uint64{s.other.id()}), context.Canceled)
+		assert.Contains(s.t, out.String(), "loses more than the one that you have confirmed")
+		assert.NotContains(s.t, out.String(), "rebuilding")
+	})
+}

@@ -1,0 +1,161 @@
+// Invariants of the server that need no luck. A client sees a broken one only if another request hits
+// the same key in a short window. These checks fail as soon as a server takes the unsafe step.
+//
+//	read-term    a command's write is bound to the term of the snapshot that it has read
+//	fast-commit  no fast commit lands at or below a read that has missed it
+
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/kvrpcpb"
+)
+
+// A storage doesn't see requests, so the clients describe them in these keys of gRPC's metadata.
+const (
+	readTSKey   = "read-ts"
+	readKeysKey = "read-keys-bin"
+	commandKey  = "command"
+)
+
+// describeRequests is the clients' interceptor for serverInvariants.
+func describeRequests(
+	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
+	read := func(ts uint64, keys ...[]byte) {
+		ctx = metadata.AppendToOutgoingContext(ctx, readTSKey, strconv.FormatUint(ts, 10))
+		for _, key := range keys {
+			ctx = metadata.AppendToOutgoingContext(ctx, readKeysKey, string(mvcc.NewKey(key)))
+		}
+	}
+	switch r := req.(type) {
+	case *kvrpcpb.GetRequest:
+		read(r.GetVersion(), r.GetKey())
+	case *kvrpcpb.BatchGetRequest:
+		read(r.GetVersion(), r.GetKeys()...)
+	case *kvrpcpb.ScanRequest:
+		read(r.GetVersion())
+	case *kvrpcpb.PrewriteRequest:
+		ctx = metadata.AppendToOutgoingContext(ctx, commandKey, "prewrite")
+	case *kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest,
+		*kvrpcpb.PessimisticLockRequest, *kvrpcpb.ResolveLockRequest, *kvrpcpb.RawCASRequest:
+		ctx = metadata.AppendToOutgoingContext(ctx, commandKey, "other")
+	}
+	return send(ctx, method, req, res, conn, opts...)
+}
+
+// serverInvariants is the storageWatcher of all stores.
+type serverInvariants struct {
+	t *testing.T
+
+	mu       sync.Mutex
+	highest  map[uint64]uint64               // by region: the highest timestamp of a read that has its snapshot
+	commands map[context.Context]commandRead // the last snapshot of each command
+	writing  []*fastCommit
+}
+
+// commandRead is what a command has known when it read.
+type commandRead struct {
+	term        uint64
+	highestRead uint64 // of its region, before it
+}
+
+// fastCommit is a key whose fast commit is being written.
+type fastCommit struct {
+	key            string
+	term, commitTS uint64
+	regionID       uint64
+}
+
+func newServerInvariants(t *testing.T) *serverInvariants {
+	return &serverInvariants{t: t, highest: map[uint64]uint64{}, commands: map[context.Context]commandRead{}}
+}
+
+func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(engine.Snapshot) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	highestRead, writing := v.highest[rc.GetRegionId()], slices.Clone(v.writing)
+	return func(snap engine.Snapshot) {
+		term := snap.(interface{ Term() uint64 }).Term()
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if len(metadata.ValueFromIncomingContext(ctx, commandKey)) > 0 {
+			v.commands[ctx] = commandRead{term, highestRead}
+		}
+		for _, text := range metadata.ValueFromIncomingContext(ctx, readTSKey) {
+			ts, _ := strconv.ParseUint(text, 10, 64)
+			v.highest[rc.GetRegionId()] = max(v.highest[rc.GetRegionId()], ts)
+			for _, c := range writing {
+				overtakes := c.regionID == rc.GetRegionId() && c.term == term && c.commitTS <= ts &&
+					slices.Contains(metadata.ValueFromIncomingContext(ctx, readKeysKey), c.key)
+				assert.False(v.t, overtakes, "fast-commit: a read at %d doesn't wait for the commit at %d", ts, c.commitTS)
+			}
+		}
+	}
+}
+
+func (v *serverInvariants) writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) func(error) {
+	command := metadata.ValueFromIncomingContext(ctx, commandKey)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	read, hasRead := v.commands[ctx]
+	if hasRead {
+		assert.Equal(v.t, read.term, rc.GetTerm(), "read-term: the term of a write in region %d", rc.GetRegionId())
+	}
+	var commits []*fastCommit
+	if slices.Contains(command, "prewrite") {
+		commits = v.fastCommits(rc, batch)
+	}
+	v.writing = append(v.writing, commits...)
+	return func(err error) {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.writing = slices.DeleteFunc(v.writing, func(c *fastCommit) bool { return slices.Contains(commits, c) })
+		for _, c := range commits {
+			assert.False(v.t, err == nil && c.commitTS <= read.highestRead,
+				"fast-commit: region %d commits at %d after a read at %d", c.regionID, c.commitTS, read.highestRead)
+		}
+	}
+}
+
+// fastCommits returns the keys that the batch of a prewrite commits in one phase, or locks for an async commit.
+func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch) (commits []*fastCommit) {
+	written, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{}))
+	assert.NoError(v.t, err)
+	defer written.Close()
+	assert.NoError(v.t, written.Write(batch, engine.Buffered))
+	snap, err := written.Snapshot()
+	assert.NoError(v.t, err)
+	defer snap.Close()
+	for op := range batch.Ops() {
+		c := &fastCommit{key: string(op.Key), term: rc.GetTerm(), regionID: rc.GetRegionId()}
+		switch {
+		case op.Kind != engine.OpPut:
+		case op.CF == engine.Write:
+			end := len(op.Key) - 8
+			c.key, c.commitTS = string(op.Key[:end]), ^binary.BigEndian.Uint64(op.Key[end:])
+		case op.CF == engine.Lock:
+			if lock, _ := mvcc.NewReader(snap).Lock(op.Key); lock != nil && lock.AsyncCommit {
+				c.commitTS = lock.MinCommitTS
+			}
+		}
+		if c.commitTS != 0 {
+			commits = append(commits, c)
+		}
+	}
+	return commits
+}

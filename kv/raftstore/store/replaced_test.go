@@ -1,0 +1,125 @@
+// Peers of regions that were merged away while their store lagged.
+
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// withoutSource returns a cluster whose store 3 has destroyed region 2, the source of a merge. Its
+// target, region 3, is split off from region 1, and store 3 has yet to apply that split.
+func withoutSource(t *testing.T) (c *storetest.Cluster, s1, s3 *storetest.Store) {
+	c = storetest.New(t, storetest.Options{Regions: 2})
+	s1, s3 = c.Elect(1), c.Store(3)
+	s1.MustPut("b", "of the source")
+	c.Isolate(s3)
+	c.MustSucceed(s1.Split(1, "a5"))
+	c.Tick(5)
+	c.Heal()
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID != 2 && m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(s1.Merge(2, 3))
+	c.Tick(120)
+	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(3)}})
+	c.Run()
+	require.Equal(t, "(no value)", s3.Get("b"))
+	c.Heal()
+	return c, s1, s3
+}
+
+func TestTargetThatLacksItsSourceGetsASnapshot(t *testing.T) {
+	c, s1, s3 := withoutSource(t)
+	c.Tick(100)
+	assert.False(t, s3.View(3).Removed)
+	assert.Equal(t, s1.Pairs(), s3.Pairs())
+}
+
+func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *testing.T) {
+	c, s1, s3 := withoutSource(t)
+	c.Store(2).Crash(storetest.KeepAll)
+	var last *storetest.Request
+	for range 150 {
+		last = s1.Put("b", "new")
+		c.Tick(1)
+	}
+	c.MustSucceed(last)
+	assert.Equal(t, "new", s3.Get("b"))
+}
+
+// forgetMerges makes a store's region look as if it had taken over many others, and none of ours.
+func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
+	s.Crash(storetest.KeepAll)
+	s.Start()
+	data, err := s.Data.Snapshot()
+	require.NoError(t, err)
+	rec, _, err := replica.ReadRecord(data, regionID)
+	require.NoError(t, err)
+	require.NoError(t, data.Close())
+	rec.Region.Merged = nil
+	for id := range min(merges, 1024) {
+		rec.Region.Merged = append(rec.Region.Merged, 1000+id)
+	}
+	rec.Region.Epoch.Version += merges
+	var b engine.Batch
+	replica.PutRecord(&b, &rec)
+	require.NoError(t, s.Data.Write(&b, engine.Synced))
+	s.Crash(storetest.KeepAll)
+	s.Start()
+}
+
+func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs})
+	s1, s3 := c.Elect(1), c.Store(3)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == 3 && m.RegionID == 2 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(s1.Merge(1, 2))
+	fill(c, s1, "b")
+	forgetMerges(t, s1, 2, 2000)
+	forgetMerges(t, c.Store(2), 2, 2000)
+	c.Heal()
+	c.Tick(150)
+	require.Positive(t, s3.Core.Stats().Refused[replica.Overlap])
+
+	s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{c.Region(2)}})
+	c.Tick(50)
+	assert.Equal(t, s1.Pairs(), s3.Pairs())
+}
+
+func TestMergeIsRolledBackOnlyIfTheTargetCannotHaveForgottenIt(t *testing.T) {
+	for merges, rolledBack := range map[uint64]bool{1024: true, 1025: false} {
+		c := storetest.New(t, storetest.Options{Regions: 2})
+		s1 := c.Elect(1)
+		c.Network = func(m *replica.Message) storetest.Delivery {
+			if m.RegionID == 2 {
+				return storetest.Drop
+			}
+			return storetest.Deliver
+		}
+		s1.Merge(1, 2)
+		c.Tick(5)
+		frozen := c.Region(1).Epoch
+		for _, s := range c.Stores {
+			forgetMerges(t, s, 2, merges)
+		}
+		c.Tick(100)
+		assert.Equal(t, rolledBack, c.Region(1).Epoch != frozen, "after %d merges", merges)
+	}
+}

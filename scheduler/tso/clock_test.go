@@ -1,0 +1,28 @@
+package tso_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tinykv/scheduler/tso"
+)
+
+func TestClockFollowsAWallClockThatJumpsAhead(t *testing.T) {
+	var c tso.Clock
+	assert.EqualValues(t, 5000, c.Now(5000, 0))
+	assert.EqualValues(t, 90_000, c.Now(90_000, 10))
+}
+
+func TestClockAdvancesWhileTheWallClockIsBehind(t *testing.T) {
+	var c tso.Clock
+	c.Now(90_000, 0)
+	assert.EqualValues(t, 90_990, c.Now(6000, 1000))
+}
+
+func TestWallClockCatchesUpWithAClockThatWasSetAhead(t *testing.T) {
+	var c tso.Clock
+	c.Advance(3000, 0)
+	assert.Greater(t, c.Now(299_000, 299_000), int64(299_000))
+	assert.EqualValues(t, 301_000, c.Now(301_000, 301_000))
+}
