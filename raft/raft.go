@@ -45,7 +45,8 @@ type raft struct {
 
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
 
-	wantsSnapshot bool // see RawNode.RequestSnapshot
+	wantsSnapshot  bool   // see RawNode.RequestSnapshot
+	noAppendBefore uint64 // while it wants one, the tick before which it takes no entries
 
 	forwarded forwardedReads
 	outbox    outbox

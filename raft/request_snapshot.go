@@ -8,8 +8,9 @@ import (
 // Snapshots on request, as in TiKV: for an application that has the log, but can't apply it.
 //
 // A snapshot replaces the whole log, and the follower must not lose an entry that it has
-// acknowledged. So it takes only a snapshot that covers its last entry, and lets the leader catch
-// up with that entry by appending no more.
+// acknowledged. So it takes only a snapshot that covers its last entry. To let the leader apply
+// that entry, it appends only once in an election timeout. It can't stop altogether, because the
+// leader may need its acknowledgements before it can make a snapshot.
 
 // RequestSnapshot says whether the application needs a snapshot although the log is complete. While
 // it does, a follower asks for one after each heartbeat. A leader gets none: it should transfer its
@@ -20,8 +21,7 @@ func (rn *RawNode) RequestSnapshot(wanted bool) { rn.r.wantsSnapshot = wanted }
 func (r *raft) stepWhileWantingSnapshot(m *Message) error {
 	switch m.Type {
 	case MsgApp:
-		// A leader commits nothing without an entry of its own term, and may need this node for that.
-		if r.log.lastTerm == r.term {
+		if r.now < r.noAppendBefore {
 			m.Entries = nil
 		}
 	case MsgHeartbeat:
@@ -31,7 +31,12 @@ func (r *raft) stepWhileWantingSnapshot(m *Message) error {
 			r.takeRequestedSnapshot(*m.Snapshot)
 		}
 	}
-	return r.dispatchFromLeader(m)
+	last := r.log.last()
+	err := r.dispatchFromLeader(m)
+	if r.log.last() > last {
+		r.noAppendBefore = r.now + uint64(r.cfg.ElectionTicks)
+	}
+	return err
 }
 
 // takeRequestedSnapshot replaces the log, even if the log has the last entry of the snapshot.

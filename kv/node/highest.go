@@ -46,22 +46,27 @@ func (m *registration) highestMillis(ctx context.Context, s storage) (int64, err
 	if err != nil {
 		return 0, err
 	}
-	highest := max(1, client.TimestampFromUint64(ts).Physical)
+	return client.TimestampFromUint64(max(ts, m.expectedTimestamp())).Physical, nil
+}
+
+// expectedTimestamp returns about the timestamp that the last scheduler would grant now.
+func (m *registration) expectedTimestamp() uint64 {
+	millis := time.Now().UnixMilli()
 	if last := m.last.Load(); last != nil {
-		highest = max(highest, last.millis+time.Since(last.at).Milliseconds())
+		millis = last.millis + time.Since(last.at).Milliseconds()
 	}
-	return highest, nil
+	return client.Timestamp{Physical: millis}.Uint64()
 }
 
 // awaitApplied waits until the data has all entries that the logs have now. It doesn't wait for
-// replicas that have long had no leader. Error: that of ctx.
+// replicas that will never apply them. Error: that of ctx.
 func awaitApplied(ctx context.Context, s storage) error {
 	ends := map[uint64]uint64{}
 	for _, v := range s.Views() {
 		ends[v.Region.ID] = v.Last
 	}
 	lags := func(v replica.View) bool {
-		return !v.Leaderless && (v.Installing || v.Applied.Index < min(ends[v.Region.ID], v.Last))
+		return v.Retired == nil && !v.Removed && (v.Installing || v.Applied.Index < min(ends[v.Region.ID], v.Last))
 	}
 	for slices.ContainsFunc(s.Views(), lags) {
 		if !every(ctx, schedulerPause) {

@@ -135,3 +135,30 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 		assert.NotContains(s.t, out.String(), "rebuilding")
 	})
 }
+
+func TestStoppedStoresResumeAfterTheSchedulerHasLostItsRecords(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		failed := []uint64{s.follower.id(), s.other.id()}
+		s.follower.takeDown(forGood, (*process).kill)
+		s.other.takeDown(forGood, (*process).kill)
+		kv, network := s.connectAdministrator()
+		ctx, interrupt := context.WithCancel(s.ctx)
+		defer interrupt()
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Out: new(bytes.Buffer), Confirm: func() error { return nil }}
+		r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
+			if req.URL.Path == "/recovery/resume" {
+				interrupt()
+				return nil, context.Canceled
+			}
+			return network.RoundTrip(req)
+		})
+		require.Error(s.t, r.RemoveFailedStores(ctx, failed))
+		s.recoverScheduler()
+		time.Sleep(15 * time.Second)
+
+		r.Transport = network
+		require.NoError(s.t, r.RemoveFailedStores(s.ctx, failed))
+		s.commit("new")
+	})
+}

@@ -307,7 +307,8 @@ func (n *Node) serve(s storage, p ports) {
 	n.registry.MustRegister(metrics)
 	n.watchHealth(s, metrics)
 	options := server.Options{
-		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.registration.timestamp, RawOnly: n.registration.api == client.RawAPI,
+		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.registration.timestamp, ExpectedTimestamp: n.registration.expectedTimestamp,
+		RawOnly:   n.registration.api == client.RawAPI,
 		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return checkReserve(n.cfg.system.diskSpace(n.cfg.DataDir)) },
 		StoreID: n.registration.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
 	}

@@ -26,7 +26,9 @@ import (
 	"tinykv/kv/raftstore"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/recovery"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sys/atomicfile"
+	"tinykv/scheduler/client"
 )
 
 // ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again. Close it, and call Start.
@@ -116,6 +118,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
 		return fmt.Errorf("cannot read the replicas: %w; add this store to those of kv remove-failed-stores", err)
 	}
+	replicas := s.state.Replicas
 	page := http.NewServeMux()
 	page.HandleFunc("GET /recovery", s.show)
 	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(s.stopAgain))
@@ -126,6 +129,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	n.serveStatus(p.status, page)
 	for {
 		n.cfg.Logger.Warn(stoppedAdvice)
+		n.reportStopped(ctx, replicas)
 		select {
 		case err := <-n.err:
 			return err
@@ -134,6 +138,22 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 		case <-time.After(waitingInterval):
 		}
 	}
+}
+
+// reportStopped sends one heartbeat to a scheduler that has had none from this store. If that
+// scheduler has lost its records, the command needs it to know the stopped stores and their ids.
+func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
+	m := n.registration
+	limited, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	if known, err := m.scheduler.Store(limited, n.StoreID()); err == nil && known.LastMillis != 0 {
+		return
+	}
+	stats := client.StoreStats{StoreID: n.StoreID()}
+	for _, r := range replicas {
+		stats.HighestID = max(stats.HighestID, highestID([]replica.View{{Region: r.Region}}))
+	}
+	_, _ = m.sendStore(limited, stats) // the caller tries again
 }
 
 // rebuild carries out a plan, and ends the stop. After an error, the next start tries again.

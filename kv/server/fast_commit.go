@@ -88,3 +88,12 @@ func (s *Server) allocator(ctx context.Context) func() (uint64, error) {
 	}
 	return func() (uint64, error) { return s.timestamp(ctx) }
 }
+
+// admit makes later fast commits land above a command, or refuses it. Errors: those of txn.Timestamps.Admit.
+func (s *Server) admit(ctx context.Context, access txn.Access) error {
+	var expected uint64
+	if s.expectedTimestamp != nil {
+		expected = s.expectedTimestamp()
+	}
+	return s.timestamps.Admit(access, expected, s.allocator(ctx))
+}

@@ -34,6 +34,9 @@ type Options struct {
 
 	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
 	Timestamp func(context.Context) (uint64, error)
+	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. The
+	// server asks the scheduler about requests that are far ahead of it.
+	ExpectedTimestamp func() uint64
 
 	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle with
 	// requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks within this store are found.
@@ -49,20 +52,21 @@ const defaultMaxRequests = 4096
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
-	storage     Storage
-	latches     *latch.Table
-	lockWaits   *lockWaits
-	fastCommits *fastCommits
-	timestamps  txn.Timestamps
-	clock       func() time.Time
-	log         *slog.Logger
-	metrics     *Metrics
-	inFlight    chan struct{} // one element for each request in progress
-	memory      *responseMemory
-	rawOnly     bool                                       // see Options
-	timestamp   func(context.Context) (uint64, error)      // see Options
-	deadlock    func(context.Context, lockwait.Wait) error // see Options
-	storeID     uint64                                     // see Options
+	storage           Storage
+	latches           *latch.Table
+	lockWaits         *lockWaits
+	fastCommits       *fastCommits
+	timestamps        txn.Timestamps
+	clock             func() time.Time
+	log               *slog.Logger
+	metrics           *Metrics
+	inFlight          chan struct{} // one element for each request in progress
+	memory            *responseMemory
+	rawOnly           bool                                       // see Options
+	timestamp         func(context.Context) (uint64, error)      // see Options
+	expectedTimestamp func() uint64                              // may be nil
+	deadlock          func(context.Context, lockwait.Wait) error // see Options
+	storeID           uint64                                     // see Options
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
 
@@ -76,22 +80,23 @@ type Server struct {
 // New returns a server over storage. The caller still has to close the storage.
 func New(storage Storage, options Options) *Server {
 	s := &Server{
-		storage:     storage,
-		latches:     latch.New(),
-		lockWaits:   &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
-		fastCommits: &fastCommits{keys: latch.New()},
-		timestamp:   options.Timestamp,
-		clock:       options.Now,
-		log:         options.Logger,
-		metrics:     options.Metrics,
-		memory:      newResponseMemory(),
-		rawOnly:     options.RawOnly,
-		deadlock:    options.Deadlock,
-		connect:     options.Connect,
-		importDir:   options.ImportDir,
-		checkSpace:  options.CheckSpace,
-		storeID:     options.StoreID,
-		stopping:    make(chan struct{}),
+		storage:           storage,
+		latches:           latch.New(),
+		lockWaits:         &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
+		fastCommits:       &fastCommits{keys: latch.New()},
+		timestamp:         options.Timestamp,
+		expectedTimestamp: options.ExpectedTimestamp,
+		clock:             options.Now,
+		log:               options.Logger,
+		metrics:           options.Metrics,
+		memory:            newResponseMemory(),
+		rawOnly:           options.RawOnly,
+		deadlock:          options.Deadlock,
+		connect:           options.Connect,
+		importDir:         options.ImportDir,
+		checkSpace:        options.CheckSpace,
+		storeID:           options.StoreID,
+		stopping:          make(chan struct{}),
 	}
 	if options.NoBriefWaits {
 		s.lockWaits.brief = 0

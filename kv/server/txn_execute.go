@@ -20,7 +20,7 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 	if s.rawOnly {
 		return errRawOnly
 	}
-	if err := s.timestamps.Admit(access, s.allocator(ctx)); err != nil {
+	if err := s.admit(ctx, access); err != nil {
 		return err
 	}
 	release, err := s.latches.Exclusive(ctx, keys...)

@@ -131,7 +131,7 @@ func (s *Server) readPairs(
 func (s *Server) readWith(
 	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f func(engine.Snapshot) error,
 ) error {
-	if err := s.timestamps.Admit(access, s.allocator(ctx)); err != nil {
+	if err := s.admit(ctx, access); err != nil {
 		return err
 	}
 	if err := s.fastCommits.await(ctx, keys); err != nil {

@@ -133,6 +133,10 @@ func (c *Cluster) nextCall(cl *client) {
 	if c.finishing {
 		return
 	}
+	if c.idle {
+		c.at(c.now+tick, event{kind: evNextCall, client: cl.number})
+		return
+	}
 	d := Decision{Verb: VerbCall, Client: cl.number, Value: c.lastCall + 1}
 	d.For = tick * time.Duration(5+cl.rnd.IntN(40))
 	d.Keys = c.chooseKeys(cl)

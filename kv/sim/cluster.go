@@ -40,6 +40,7 @@ type Cluster struct {
 
 	faults        bool
 	livenessPhase bool   // the faults are over
+	idle          bool   // clients and the nemesis pause
 	finishing     bool   // clients start no more calls
 	atLiveness    Counts // when the liveness phase began
 	holds         []hold

@@ -60,7 +60,7 @@ func (c *Cluster) cacheBytes(p *process) uint64 {
 
 // nemesis causes one fault and schedules the next one.
 func (c *Cluster) nemesis() {
-	if !c.faults {
+	if !c.faults || c.idle {
 		return
 	}
 	bias := c.opts.Bias

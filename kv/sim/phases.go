@@ -16,7 +16,22 @@ import (
 )
 
 // decideLiveness ends the faults and chooses a minority of the stores that stays down.
+//
+// Some runs of the swarm end with a removal, an idle time and a power failure. Writes would make
+// durable what the removal has left unsynced.
 func (c *Cluster) decideLiveness() {
+	if c.idle {
+		c.idle = false
+		c.powerFailure()
+	} else if c.opts.Bias == BiasOneStore && c.rnd.IntN(3) == 0 {
+		c.idle = true
+		c.do(Decision{Verb: VerbHeal})
+		if leader := c.leader(c.randomRegion()); leader != nil {
+			c.changePeer(leader, "remove", choose(c, leader.view.Region.Peers...))
+		}
+		c.at(c.now+60*tick, event{kind: evLiveness})
+		return
+	}
 	down := []int{}
 	left := (len(c.processes) - 1) / 2
 	for _, i := range c.rnd.Perm(len(c.processes)) {

@@ -68,7 +68,6 @@ type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit
 	safePoint atomic.Uint64 // see SetSafePoint
 	allocated atomic.Uint64 // the highest timestamp that this store has got from the scheduler
-	unchecked atomic.Uint64 // the highest timestamp that Admit has accepted because the scheduler didn't answer
 	covered   sync.Map      // region id -> the Leadership in which maxReadTS covers the reads of earlier leaders
 }
 
@@ -82,27 +81,26 @@ func raise(v *atomic.Uint64, ts uint64) {
 	}
 }
 
-// maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. A busy store asks
-// the scheduler once in this time. One wrong client can turn fast commits off for as long.
+// maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. One wrong client
+// can turn the fast commits of a store off for as long.
 const maxFutureMillis = 60_000
 
 // Admit calls Observe, unless the command is far in the future: the store could then make no fast
-// commit until that time. allocate returns a timestamp of the scheduler. If allocate is nil or
-// fails, the command is admitted, because a store serves without the scheduler.
-// Error: ErrBadTimestamp.
-func (t *Timestamps) Admit(a Access, allocate func() (uint64, error)) error {
+// commit until that time. expected is an estimate of the scheduler's timestamp, or 0. If the command
+// is far ahead of that, Admit gets a timestamp from allocate. If allocate is nil, there is no
+// scheduler, and every command is admitted.
+// Errors: ErrBadTimestamp; any error of allocate.
+func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
 	const margin = maxFutureMillis << 18
-	ts := a.highest()
-	if allocate != nil && ts > max(t.allocated.Load(), t.unchecked.Load())+margin {
+	if ts := a.highest(); allocate != nil && ts > max(expected, t.allocated.Load())+margin {
 		now, err := allocate()
-		switch {
-		case err != nil:
-			raise(&t.unchecked, ts)
-		case ts > now+margin:
-			return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
-		default:
-			raise(&t.allocated, now)
+		if err != nil {
+			return fmt.Errorf("ask the scheduler whether timestamp %d is in the future: %w", ts, err)
 		}
+		if ts > now+margin {
+			return fmt.Errorf("%w: %d is in the future, the scheduler is at %d", ErrBadTimestamp, ts, now)
+		}
+		raise(&t.allocated, now)
 	}
 	t.Observe(a)
 	return nil

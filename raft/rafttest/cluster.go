@@ -319,6 +319,9 @@ func (c *Cluster) runUntilProgress() {
 	limit := c.opts.LivenessTicks * tickMicros
 	begin, electableSince := c.now, c.now
 	for !c.progressed() {
+		if c.opts.Spares > 0 {
+			c.restoreMajorities()
+		}
 		if c.opts.PartialNetwork && !c.electable() {
 			if electableSince = c.now; c.now-begin > limit {
 				c.cover("no electable node")
@@ -350,16 +353,37 @@ func (c *Cluster) electable() bool {
 	})
 }
 
-// choosePermanentlyDown chooses a minority that doesn't restart. If the configuration changes, all nodes restart,
-// because nodes may disagree about what a minority is.
+// choosePermanentlyDown chooses a minority that doesn't restart, unless restoreMajorities needs it.
 func (c *Cluster) choosePermanentlyDown() []bool {
 	down := make([]bool, len(c.nodes))
-	if c.opts.Spares == 0 {
-		for _, i := range c.rnd.Perm(len(c.nodes))[:(len(c.nodes)-1)/2] {
-			down[i] = c.rnd.IntN(3) > 0
-		}
+	for _, i := range c.rnd.Perm(len(c.nodes))[:(len(c.nodes)-1)/2] {
+		down[i] = c.rnd.IntN(3) > 0
 	}
 	return down
+}
+
+// restoreMajorities starts nodes until the configuration of each running node has a running majority.
+// Nodes disagree about the configuration while it changes.
+func (c *Cluster) restoreMajorities() {
+	hasMajority := func(voters []uint64) bool {
+		running := 0
+		for _, id := range voters {
+			if c.nodes[id-1].rn != nil {
+				running++
+			}
+		}
+		return len(voters) == 0 || running > len(voters)/2
+	}
+	lacksMajority := func(n *node) bool {
+		return n.rn != nil && !(hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing))
+	}
+	isMember := func(n *node) bool { return n.rn != nil && len(n.app.conf.Voters) > 0 }
+	for _, n := range c.nodes {
+		if n.rn == nil && (slices.ContainsFunc(c.nodes, lacksMajority) || !slices.ContainsFunc(c.nodes, isMember)) {
+			n.incarnation++
+			c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
+		}
+	}
 }
 
 // step processes the next event.

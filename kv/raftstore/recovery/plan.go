@@ -71,7 +71,7 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 		switch best := p.best; {
 		case best == nil:
 			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: stores[i%len(stores)]})
-		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]):
+		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]) && !superseded(&best.Region, known):
 			plan.Keep = append(plan.Keep, best.Region.ID)
 		default:
 			behind := slices.ContainsFunc(known, func(r region.Region) bool {
@@ -83,6 +83,14 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 		}
 	}
 	return plan
+}
+
+// superseded reports whether the scheduler knows a newer region for some keys of r. A store that has
+// failed since may have created it for an earlier plan. The scheduler would never accept r again.
+func superseded(r *region.Region, known []region.Region) bool {
+	return slices.ContainsFunc(known, func(o region.Region) bool {
+		return o.Epoch.Version > r.Epoch.Version && o.Range.Overlaps(r.Range)
+	})
 }
 
 // spares returns the copies of a piece other than the best one, in the order of their stores.

@@ -51,6 +51,11 @@ func (r *Replica) tickFollowers() {
 	}
 }
 
+// AllRespond reports whether this peer leads, and has lately heard from all other peers.
+func (r *Replica) AllRespond() bool {
+	return r.followers.ticks >= downElections*r.cfg.Raft.ElectionTicks && len(r.followers.down) == 0
+}
+
 // update computes pending and caughtUp. truncated is the index after which the leader's log begins.
 func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	var pending, caughtUp []uint64

@@ -65,12 +65,13 @@ func (m *Merging) MayBeForgottenBy(target *region.Region) bool {
 
 // merging is what a peer knows about merges.
 type merging struct {
-	source    *Merging         // this region is a source; nil if it is not
-	requests  proposalQueue    // of PrepareMerge, which are answered when the merge ends
-	proposed  raftlog.Position // of the last CommitMerge or RollbackMerge that this peer proposed
-	postponed []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
-	awaited   uint64           // that source; 0 if no entry is postponed
-	ended     bool             // the target has taken over this region
+	source        *Merging         // this region is a source; nil if it is not
+	requests      proposalQueue    // of PrepareMerge, which are answered when the merge ends
+	proposed      raftlog.Position // of the last CommitMerge or RollbackMerge that this peer proposed
+	postponed     []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
+	awaited       uint64           // that source; 0 if no entry is postponed
+	needsSnapshot bool             // that source is gone
+	ended         bool             // the target has taken over this region
 }
 
 // Merge proposes to merge this region into the neighbouring region target. The command.PrepareMerge
@@ -407,8 +408,12 @@ func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }
 // RequestSnapshot says whether this peer needs a snapshot, because this store no longer has the
 // source of a merge that the peer must apply. Only a follower can get one.
 func (r *Replica) RequestSnapshot(wanted bool) {
+	r.merge.needsSnapshot = wanted
 	r.node.RequestSnapshot(wanted)
 	if wanted {
 		r.PassLeadership()
 	}
 }
+
+// Stuck reports whether this peer can't apply its log.
+func (r *Replica) Stuck() bool { return r.retired != nil || r.merge.needsSnapshot }

@@ -29,6 +29,11 @@ var ErrSpare = errors.New("it is a spare copy, from the removal of failed stores
 // scheduler adds one replica at a time, so at least two of them have the data.
 const safeReplicas = 3
 
+// IsSpareOf reports whether this peer is a spare copy of some keys of a region.
+func (r *Replica) IsSpareOf(o *region.Region) bool {
+	return r.spareUntil != 0 && o.Epoch.Version >= r.spareUntil && r.region.Range.Overlaps(o.Range)
+}
+
 // NeededAsSpare reports whether this peer is a spare copy of keys that have too few replicas.
 func (r *Replica) NeededAsSpare(holders []region.Region) bool {
 	few := func(h region.Region) bool { return len(h.Peers) < safeReplicas }

@@ -215,7 +215,8 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 // removeReplaced destroys the replaced peers whose keys a newer region needs on this store.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.peers {
-		if p.replaced && p.Overlaps(newer.Range) && p.Region().Epoch.Version < newer.Epoch.Version {
+		if p.replaced && !p.IsSpareOf(newer) && p.Overlaps(newer.Range) &&
+			p.Region().Epoch.Version < newer.Epoch.Version {
 			s.removeStale(p)
 		}
 	}

@@ -57,8 +57,8 @@ func (s *Store) advanceMerges() {
 		target, err := s.lastRegion(p.Merging().Target)
 		switch {
 		case err != nil:
-		case p.Merging().MayBeForgottenBy(&target):
-			p.PassLeadership() // this store can't tell whether a rollback is safe
+		case p.Merging().MayBeForgottenBy(&target) && !p.AllRespond():
+			// A rollback may be wrong. If the merge was committed, some store has ended its peer.
 		default:
 			err = s.advanceMerge(p)
 		}
@@ -113,7 +113,7 @@ func (s *Store) advanceMerge(p *peer) error {
 // resumeMerge queues the source for which the target p waits, and then p. If the source has nothing to do yet, a later tick tries
 // again.
 //
-// If this store no longer has the source, p can never apply the merge, and asks for a snapshot.
+// If this store no longer has a source that can get ready, p can never apply the merge, and asks for a snapshot.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
 	if id == 0 {
@@ -121,7 +121,7 @@ func (s *Store) resumeMerge(p *peer) {
 		return
 	}
 	source := s.slot(id)
-	if source.peer == nil || source.peer.Retired() {
+	if source.peer == nil || source.peer.Stuck() {
 		p.RequestSnapshot(!source.pending())
 		return
 	}
@@ -153,7 +153,11 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 		return
 	}
 	p.mergedSeen = version
-	for _, id := range p.Region().Merged {
+	replaced := p.Region().Merged
+	if p.HasSnapshot() {
+		replaced = s.replacedBySnapshot(p.Region())
+	}
+	for _, id := range replaced {
 		switch sl := s.slot(id); {
 		case sl.peer == nil:
 		case sl.peer.Ended(): // p has taken over its data, and written its tombstone
@@ -167,6 +171,18 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 			s.removeStale(sl.peer)
 		}
 	}
+}
+
+// replacedBySnapshot returns the regions whose peers here end when a snapshot of r is accepted: the
+// sources of its merges, and the spare copies of its keys. They keep their data until then.
+func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
+	ids := slices.Clip(r.Merged)
+	for _, p := range s.peers {
+		if p.IsSpareOf(&r) {
+			ids = append(ids, p.RegionID())
+		}
+	}
+	return ids
 }
 
 // checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into its region, because one of them has

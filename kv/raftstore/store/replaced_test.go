@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
@@ -103,8 +104,9 @@ func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
-func TestMergeIsRolledBackOnlyIfTheTargetCannotHaveForgottenIt(t *testing.T) {
-	for merges, rolledBack := range map[uint64]bool{1024: true, 1025: false} {
+// The silent store may have ended its peer of the source, because the merge was committed.
+func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *testing.T) {
+	for merges, atOnce := range map[uint64]bool{1024: true, 1025: false} {
 		c := storetest.New(t, storetest.Options{Regions: 2})
 		s1 := c.Elect(1)
 		c.Network = func(m *replica.Message) storetest.Delivery {
@@ -119,7 +121,55 @@ func TestMergeIsRolledBackOnlyIfTheTargetCannotHaveForgottenIt(t *testing.T) {
 		for _, s := range c.Stores {
 			forgetMerges(t, s, 2, merges)
 		}
+		c.Isolate(c.Store(3))
+		c.Tick(150)
+		assert.Equal(t, atOnce, c.Region(1).Epoch != frozen, "after %d merges", merges)
+		c.Heal()
 		c.Tick(100)
-		assert.Equal(t, rolledBack, c.Region(1).Epoch != frozen, "after %d merges", merges)
+		assert.NotEqual(t, frozen, c.Region(1).Epoch, "after %d merges", merges)
 	}
+}
+
+func TestTargetGetsASnapshotIfItsSourceWaitsForOne(t *testing.T) {
+	c, s1, s3 := withoutSource(t)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.Raft.Type == raft.MsgHeartbeatResp && m.Raft.Reject { // the request for a snapshot
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.Tick(30)
+	c.MustSucceed(s1.Merge(3, 1))
+	c.Heal()
+	s1.MustPut("b", "new")
+	c.Tick(100)
+	assert.Equal(t, "new", s3.Get("b"))
+}
+
+func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
+	s1, s2 := c.Elect(1), c.Store(2)
+	s1.MustPut("a", "new")
+	forgetMerges(t, s1, 1, 10)
+	peer, start := region.Peer{ID: 900, StoreID: 2}, replica.InitialPosition
+	var logs raftlog.Batch
+	logs.Create(900, start, raft.HardState{Term: start.Term, Commit: start.Index})
+	require.NoError(t, s2.Log.Write(&logs, engine.Synced))
+	var b engine.Batch
+	b.Put(engine.Default, []byte("a"), []byte("spare"))
+	replica.PutRecord(&b, &replica.Record{Peer: peer, ConfState: raft.ConfState{Voters: []uint64{900}}, SpareUntil: 5,
+		Region: region.Region{ID: 900, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{peer}}})
+	replica.PutApplied(&b, 900, start)
+	require.NoError(t, s2.Data.Write(&b, engine.Synced))
+	s2.Restart(storetest.KeepAll)
+	c.Tick(150)
+	s2.Deliver(store.UnknownRegion{RegionID: 900, Holders: []region.Region{c.Region(1)}})
+	c.Tick(5)
+	require.Equal(t, "spare", s2.Get("a"))
+
+	s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 2))
+	c.Tick(30)
+	assert.Equal(t, "new", s2.Get("a"))
+	assert.Zero(t, s2.Core.Stats().Refused[replica.Overlap], "the first snapshot replaces it")
+	assert.Equal(t, 1, s2.Core.Stats().Peers)
 }

@@ -208,7 +208,8 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := s.checkMerged(header); err != nil {
 		return err
 	}
-	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, header.Region.Merged...); found {
+	replaced := s.replacedBySnapshot(header.Region)
+	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, replaced...); found {
 		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
 		return refusal(replica.Overlap, fmt.Errorf("region %d has keys of %v", other, header.Region.Range))
 	}

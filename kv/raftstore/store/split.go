@@ -218,7 +218,7 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 }
 
 // maybeStale reports whether the region of the peer may be gone.
-func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() }
+func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Retired() }
 
 // overlappingRegion returns another region whose running peer holds keys of a range, except for merged ones.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
