@@ -94,6 +94,10 @@ func (r *Replica) Overlaps(keys region.Range) bool {
 	if r.Initialized() && r.region.Range.Overlaps(keys) {
 		return true
 	}
+	// After a restart during an installation, the peer has its old keys until its first turn.
+	if old := &r.install.replaced; len(old.Peers) > 0 && old.Range.Overlaps(keys) {
+		return true
+	}
 	return slices.ContainsFunc(r.install.received, func(in Install) bool { return in.Header.Region.Range.Overlaps(keys) })
 }
 

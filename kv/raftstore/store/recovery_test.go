@@ -116,6 +116,31 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	assert.Equal(t, []string{"precious"}, read.Values)
 }
 
+func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Config: tinyLogs})
+	s1, s3 := c.Elect(1), c.Store(3)
+	c.Isolate(s3)
+	c.MustSucceed(s1.Split(1, "g"))
+	fill(c, s1, "a")
+	c.After = func(s *storetest.Store, e store.Effect) {
+		if s == s3 && storetest.Is[store.WriteLog](e) && s.LogState(1).Install != nil {
+			s.Crash(storetest.LoseUnsynced)
+		}
+	}
+	c.Heal()
+	c.Tick(30)
+	require.False(t, s3.Running())
+	c.After = nil
+
+	s3.Start()
+	s3.ReceiveSnapshot(snapshot.Header{
+		ClusterID: storetest.ClusterID, RegionID: 2, From: storetest.Peer(2, 1), To: storetest.Peer(2, 3), Region: c.Region(2),
+		Position: raftlog.Position{Index: 50, Term: 9}, Term: 9, ConfState: raft.ConfState{Voters: []uint64{21, 22, 23}},
+	}, &engine.Batch{})
+	s3.Turn()
+	assert.EqualValues(t, 1, s3.Core.Stats().Refused[replica.Overlap])
+}
+
 func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
