@@ -18,6 +18,7 @@ type size struct {
 	turns    int // in a row, each with one request
 	keys     int // more in the first region
 	regions  int
+	stores   int // if it is not drawn; a single store gets no message that starts a turn
 	steps    int // of the script, if it must be shorter than largeSteps
 }
 
@@ -28,7 +29,7 @@ const largeSteps = 14
 var sizes = []size{
 	{requests: 270}, {regions: 20, steps: 10}, {turns: 20}, {keys: 270, steps: 6}, {requests: 1100}, {regions: 70, steps: 4},
 	{turns: 70}, {requests: 270}, {regions: 10}, {requests: 130}, {keys: 1100, steps: 1}, {requests: 270},
-	{regions: 20, steps: 10}, {requests: 70},
+	{regions: 20, steps: 10}, {requests: 70}, {regions: 70, stores: 1, steps: 4},
 }
 
 // allKeys returns the keys of a case with these regions. Each region has at least one.
@@ -178,6 +179,9 @@ func (w *world) serveAll() {
 				requests = append(requests, n.read(h, n.context(h), false))
 			} else {
 				requests = append(requests, n.write(h, n.context(h), 0, w.batchFor(h.last())))
+			}
+			if n := w.leader(h); w.size.turns > 0 && n.Turn() { // the responses come after all of them
+				n.FinishTurn()
 			}
 		})
 		w.run(untilIdle)

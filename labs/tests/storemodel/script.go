@@ -46,7 +46,7 @@ func (s Script) Run(t *testing.T) {
 	events := slices.Concat([]Event{Write, Write, tick, tick, cut, heal, late, crash}, s.Events)
 	// Shrinking runs many cases, so they end as early as the first failure did. Only they record their effects, which takes time.
 	var failed, failedLate bool
-	explain.Generate(t, s.Stage, explain.Cases(250), func(c *explain.Case) {
+	explain.Generate(t, s.Stage, explain.Cases(267), func(c *explain.Case) {
 		shrinking, scriptEnded, passed := failed, false, false
 		defer func() {
 			if !shrinking && !passed {
@@ -115,7 +115,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	w.size = explain.Grows(c, sizes...)
 	w.serial += uint64(w.size.regions)
 	w.cfg.Raft.ElectionTicks = electionTicks
-	if c.OneIn(2) {
+	if c.OneIn(2) && w.size.turns == 0 { // with a lease, no batches of reads pile up
 		w.cfg.Raft.ReadMode = raft.ReadLease
 	}
 	if c.IntN(4) > 0 {
@@ -127,7 +127,7 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	}
 	stores := explain.Pick(c, 3, 3, 3, 2, 1)
 	if c.Large() {
-		stores = explain.Pick(c, 3, 3, 3, 5)
+		stores = cmp.Or(w.size.stores, explain.Pick(c, 3, 3, 3, 5))
 	}
 	options := storetest.Options{Stores: stores, Spares: 1, Regions: cmp.Or(w.size.regions, explain.Pick(c, 1, 2, 2, 3)), CacheBytes: explain.Pick[uint64](c, 0, 1, 150),
 		Rule: reporter{w}, Quiet: quiet, Config: func(cfg *store.Config) {
