@@ -170,7 +170,7 @@ func TestLargeDeleteRange(t *testing.T) {
 
 	// Deleting more keys than a batch may hold is an error, and none of the batch is applied.
 	h.rule = batchAtomic
-	long := strings.Repeat("k", engine.MaxKeySize-4)
+	long := strings.Repeat("k", engine.MaxKeySize-engine.OpOverhead) // without the overhead, the keys would fit
 	for part := range 2 {
 		ops = ops[:0]
 		for i := range 512 {
@@ -186,8 +186,8 @@ func TestLargeDeleteRange(t *testing.T) {
 	switch {
 	case !errors.Is(err, engine.ErrTooLarge):
 		h.rule = errorsNamed
-		h.fail("an error that is engine.ErrTooLarge: 1024 keys of 16 KiB, with engine.OpOverhead for each, exceed "+
-			"engine.MaxBatchSize", explain.Error(err))
+		h.fail("an error that is engine.ErrTooLarge: 1024 keys of nearly 16 KiB, with engine.OpOverhead for each, "+
+			"exceed engine.MaxBatchSize", explain.Error(err))
 	case first == nil || last == nil:
 		h.fail("the range is unchanged, because Write returned "+err.Error(), "some of its keys are deleted")
 	default:

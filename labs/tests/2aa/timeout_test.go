@@ -87,6 +87,13 @@ func TestGrantedVoteResetsElectionTimer(t *testing.T) {
 		if got := voteRequests(n.TickN(9)); len(got) > 0 {
 			c.Broken("no campaign within 10 ticks after granting a vote", format(got))
 		}
+		if !grantsVote(n, raft.MsgVote, 2+term%4, term, 0, 0) {
+			c.Rule = oneVote
+			c.Broken("the same vote for a candidate that asks again", "rejected")
+		}
+		if got := voteRequests(n.TickN(9)); len(got) > 0 {
+			c.Broken("no campaign within 10 ticks after granting the same vote again", format(got))
+		}
 	}
 }
 

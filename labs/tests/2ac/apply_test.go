@@ -398,8 +398,38 @@ func TestAsyncStorage(t *testing.T) {
 	for n.HasReady() { // entry 1/2 has returned, and its last write isn't durable
 		take()
 	}
+	checkWritesEndTogether(t)
 	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 20, Rules: rules, MustCover: []string{"crash", "log truncated"},
 		Options: rafttest.Options{Config: raft.Config{AsyncStorage: true}}})
+}
+
+// checkWritesEndTogether checks that one call of Persisted for the writes of two terms makes the
+// later term durable. A node may defer more messages than it must, so the measure is another node
+// that gets one call for each write.
+func checkWritesEndTogether(t *testing.T) {
+	c := newCluster(t, promises)
+	immediate := func(id uint64, oneCall bool) int {
+		n := c.StartEmpty(id, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
+		var numbers []uint64
+		for _, term := range []uint64{2, 3} {
+			n.MustStep(heartbeat(3, term, 0))
+			numbers = append(numbers, n.TakeReady().Number)
+			n.Advance()
+		}
+		if oneCall {
+			numbers = numbers[1:]
+		}
+		for _, number := range numbers {
+			c.Logf("node %d: Persisted(%d)", id, number)
+			n.Persisted(number)
+		}
+		n.MustPropose("x")
+		rd := n.TakeReady()
+		return len(rd.Immediate())
+	}
+	want, got := immediate(1, false), immediate(2, true)
+	c.Check(got == want, fmt.Sprintf("term 3 is durable on both nodes, so both have %d in Immediate", want),
+		"node 2 has %d", got)
 }
 
 // A second Ready is taken while the snapshot of the first one is being written.

@@ -269,6 +269,21 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c.Run()
 	confirmFailed()
 	c.MustWait(r, "Raft has confirmed only the batch of "+failed.Name+", which has another number")
+
+	// Now one round confirms a failed batch and the batch after it, so both answers are in one Ready.
+	c = storetest.New(t, storetest.Options{Rule: oneAnswer})
+	leader = c.Elect(1)
+	holdResponses(c)
+	leader.Split(1, "m")
+	commitSplit = takeHeld(c)
+	failed = leader.Read("a")
+	takeHeld(c) // these responses are lost
+	commitSplit()
+	takeHeld(c) // and so are these
+	c.Check(failed.Err() != nil, failed.Name+" fails, because the region is split", "%s", failed)
+	r = leader.Read("a")
+	healAndDeliver(c)
+	c.MustSucceed(r)
 }
 
 // The first read finds no lease and waits for a round. The second one finds a lease, so Raft confirms it first.

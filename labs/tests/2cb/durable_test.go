@@ -102,7 +102,7 @@ func TestOneSyncForAllRegions(t *testing.T) {
 
 // Regions that need a sync while one is running share the next one.
 func TestWaitingRegionsShareNextSync(t *testing.T) {
-	const regions = 5
+	const regions = 20
 	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: regions, Config: shortLogs()})
 	checkTruncations(c)
 	leader := c.Elect(1)

@@ -379,6 +379,19 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	after := p.Status().Progress
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
+
+	// The progress also says that a member is silent. No change may hide that from the quorum check.
+	c = bootstrap(t, outside, votersUpTo(3))
+	p = c.Elect(1)
+	c.Isolate(1)
+	for id := uint64(4); id < 34 && p.Role() == raft.StateLeader; id++ {
+		c.Logf("node 1: ApplyConfChange(add learner %d)", id)
+		_, err = p.ApplyConfChange(change(learner(id)))
+		p.Must("ApplyConfChange", err)
+		p.TickN(1)
+	}
+	c.Check(p.Role() != raft.StateLeader, "node 1 steps down: nodes 2 and 3 have been silent for three election timeouts",
+		"it is still the leader")
 }
 
 // A new member counts as active for an election timeout, so that the leader doesn't step down before it responds.

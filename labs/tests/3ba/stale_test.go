@@ -127,6 +127,15 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 		c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0,
 			"the newest state proves the removal, and nothing is left of the peer", "%s, data %q, logs of regions %v", s, s.Pairs(), logs(s))
 	}
+
+	c := newCluster(t, silentLearns, storetest.Options{})
+	leader, s := c.Elect(1), c.Store(3)
+	c.Isolate(s)
+	change(leader, removeNode, storetest.Peer(1, 3))
+	change(leader, addLearner, region.Peer{ID: 99, StoreID: 3})
+	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
+	c.Tick(1)
+	c.Check(s.Core.Stats().Peers == 0, "a state with peer 99 on store 3 proves the removal of peer 13", "%s", s)
 }
 
 func TestMemberIsNotDestroyed(t *testing.T) {

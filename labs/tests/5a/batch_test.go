@@ -124,6 +124,15 @@ func TestAckHasHighestIndexAndRound(t *testing.T) {
 		}
 		checkAcked(c, n.Drain(), 1, 3, 30)
 	}
+
+	// The highest index and the highest round come from different appends.
+	c, n := follower(t, acks)
+	for _, tt := range []struct{ last, round uint64 }{{3, 10}, {1, 30}, {2, 20}} {
+		m := app(1, 1, 0, 0, 0, entries(0, 1, 1, 1)[:tt.last]...)
+		m.Context = tt.round
+		n.MustStep(m)
+	}
+	checkAcked(c, n.Drain(), 1, 3, 30)
 }
 
 func TestAckWaitsForTheWrite(t *testing.T) {

@@ -85,6 +85,17 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	c.Check(len(c.SentBy(c.Store(2), raft.MsgPreVote))+len(c.SentBy(c.Store(3), raft.MsgPreVote)) > 0,
 		"a campaign within two election timeouts of the crash, as without hibernation", "none")
 	c.WaitForLeader().MustPut("k", "v")
+
+	// Two stores fall silent in the same tick, and each leads a region.
+	c, leader = elected(t, failover, 2)
+	other := c.Store(2)
+	c.MustSucceed(leader.TransferLeader(other, 2))
+	c.Tick(3 * hibernateTicks)
+	c.Tick(heartbeatTicks, leader, other) // both send a heartbeat, while no time passes on store 3
+	leader.Crash(storetest.LoseUnsynced)
+	other.Crash(storetest.LoseUnsynced)
+	c.Tick(electionTicks)
+	checkAwake(c.Store(3), 0, "stores 1 and 2 have both been silent for an election timeout")
 }
 
 func TestRestartedStoreWakesItsFollowers(t *testing.T) {
