@@ -46,6 +46,9 @@ const (
 	// BiasLeases tests leases: a follower doesn't hear from the leader for a long time, then the leader is isolated while
 	// other nodes restart.
 	BiasLeases
+	// BiasChanges changes the configuration all the time. The faults end as soon as one follower has
+	// applied a change: the leader then stays down, and its last messages are lost. It needs Spares.
+	BiasChanges
 )
 
 // Result is the outcome of a run.
@@ -81,9 +84,11 @@ type Cluster struct {
 	checker
 	recorder
 
-	faults     bool
-	leasePhase int    // of BiasLeases
-	crashes    uint32 // probability of a crash between two effects, in units of 2^-32
+	faults       bool
+	leasePhase   int                // of BiasLeases
+	horizons     map[uint64]horizon // with BiasChanges, by node
+	failedLeader uint64             // with BiasChanges: the leader of the follower that has last applied a change
+	crashes      uint32             // probability of a crash between two effects, in units of 2^-32
 
 	recovering                      bool
 	acksAtRecovery, readsAtRecovery int // progress of the clients when the faults ended
@@ -286,6 +291,13 @@ func (c *Cluster) faultPhase() {
 	for end := c.opts.Ticks * tickMicros; c.now < end; {
 		c.step()
 	}
+	if c.opts.Bias != BiasChanges {
+		return
+	}
+	c.failedLeader = raft.None
+	for end := c.now + 200*tickMicros; c.now < end && c.failedLeader == raft.None; {
+		c.step()
+	}
 }
 
 func (c *Cluster) scheduleClients() {
@@ -356,6 +368,10 @@ func (c *Cluster) electable() bool {
 // choosePermanentlyDown chooses a minority that doesn't restart, unless restoreMajorities needs it.
 func (c *Cluster) choosePermanentlyDown() []bool {
 	down := make([]bool, len(c.nodes))
+	if c.failedLeader != raft.None {
+		down[c.failedLeader-1] = true
+		return down
+	}
 	for _, i := range c.rnd.Perm(len(c.nodes))[:(len(c.nodes)-1)/2] {
 		down[i] = c.rnd.IntN(3) > 0
 	}
@@ -435,7 +451,8 @@ func (c *Cluster) step() {
 // deliverNow delivers a message, or drops it if the receiver is down.
 func (c *Cluster) deliverNow(n *node, m *raft.Message) {
 	verb := VerbDeliver
-	if n.rn == nil {
+	lost := !c.faults && m.From == c.failedLeader && c.nodes[m.From-1].rn == nil
+	if n.rn == nil || lost || c.beyondHorizon(m) {
 		verb = VerbDrop
 	}
 	d := c.messageDecision(verb, m)

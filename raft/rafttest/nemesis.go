@@ -13,10 +13,11 @@ func (c *Cluster) nemesis() {
 	if !c.faults {
 		return
 	}
+	c.horizons = nil
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	pause := int64(30 * tickMicros)
 	switch c.opts.Bias {
-	case BiasTransfers, BiasRestarts:
+	case BiasTransfers, BiasRestarts, BiasChanges:
 		pause = 8 * tickMicros
 	}
 	switch {
@@ -26,6 +27,8 @@ func (c *Cluster) nemesis() {
 		c.restart(n, 4*tickMicros)
 	case c.opts.Bias == BiasLeaderFaults && c.rnd.IntN(5) > 0:
 		c.disruptLeader()
+	case c.opts.Bias == BiasChanges && c.rnd.IntN(3) > 0:
+		c.changeRole(n)
 	case c.opts.Bias == BiasLeases:
 		c.q.push(event{at: c.now + c.stressLease(), kind: evNemesis})
 		return
@@ -153,6 +156,45 @@ func (c *Cluster) changeConf(n *node) {
 		})
 	}
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: n.id, Change: cc})
+}
+
+// changeRole asks the leader to promote a node if that is a learner, and otherwise to make it one. A
+// write follows before the change is committed. Each node gets a horizon, so that the logs and the
+// commit indexes end at different points around the change.
+func (c *Cluster) changeRole(n *node) {
+	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.rn != nil && n.rn.IsLeader() })
+	if at < 0 || c.nodes[at] == n {
+		return
+	}
+	leader, change := c.nodes[at], raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: n.id}
+	if slices.Contains(leader.app.conf.Learners, n.id) {
+		change.Type = raft.ConfChangeAddNode
+	}
+	cc := raft.ConfChange{Changes: []raft.ConfChangeSingle{change}}
+	c.healLinks()
+	c.do(&Decision{At: c.now, Verb: VerbChange, Node: leader.id, Change: cc})
+	if leader.rn == nil || c.rnd.IntN(2) == 0 { // it may have crashed during that step
+		return
+	}
+	index := leader.rn.LastIndex()
+	c.horizons = map[uint64]horizon{}
+	for _, o := range c.nodes {
+		c.horizons[o.id] = horizon{entries: index - 1 + c.rnd.Uint64N(3), commit: index - 1 + c.rnd.Uint64N(2)}
+	}
+	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: leader.id, Value: c.nextID + 1, Count: 1})
+	c.nextID++
+}
+
+// horizon is the last entry and the last commit index that reach a node, until the next fault.
+type horizon struct{ entries, commit uint64 }
+
+// beyondHorizon reports whether the network loses a message of a leader.
+func (c *Cluster) beyondHorizon(m *raft.Message) bool {
+	h, limited := c.horizons[m.To]
+	if !c.faults || !limited || m.Type != raft.MsgApp && m.Type != raft.MsgHeartbeat {
+		return false
+	}
+	return m.Commit > h.commit || m.Index+uint64(len(m.Entries)) > h.entries
 }
 
 // command returns the data of the n-th proposal: readable, unique, and as large as a small real command.

@@ -263,6 +263,9 @@ func (n *node) applyConf(e *raft.Entry) {
 	if err == nil {
 		n.app.conf = conf
 	}
+	if n.c.faults && n.c.opts.Bias == BiasChanges && !n.rn.IsLeader() {
+		n.c.failedLeader = n.rn.Lead()
+	}
 	if len(conf.VotersOutgoing) > 0 {
 		n.c.cover("joint configuration")
 	}

@@ -34,6 +34,8 @@ var scenarios = []struct {
 		Config: raft.Config{AsyncStorage: true, ReadMode: raft.ReadLease}}, []string{"joint configuration"}},
 	{"changing restarts", rafttest.Options{Nodes: 4, Spares: 2, Bias: rafttest.BiasRestarts},
 		[]string{"configuration changed", "log truncated"}},
+	{"changing leader fails", rafttest.Options{Spares: 2, Ticks: 60, Bias: rafttest.BiasChanges},
+		[]string{"configuration changed"}},
 	{"five narrow async", rafttest.Options{Nodes: 5, Bias: rafttest.BiasTransfers, Config: raft.Config{
 		AsyncStorage: true, MaxInflightMessages: 2, MaxMessageBytes: 60, MaxApplyBytes: 60}},
 		[]string{"log truncated", "snapshot installed"}},

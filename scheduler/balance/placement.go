@@ -107,7 +107,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 // text for the log.
 //
 // After each step, a majority of the voters must have the data. So a new replica begins as a
-// learner. The step AddLearner does no harm if the target store already has a learner.
+// learner. If to != nil, the first two steps are AddLearner and Promote, even if the target store
+// already has a learner.
 //
 // A leader can't remove itself. If the leader is on the source store, the leadership must move
 // before the removal. The candidates are:

@@ -213,9 +213,9 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap the given range, in the order of their keys. The argument
-// limit is the maximum length of the result: scan stops when it has so many regions. The result has
-// gaps where the view knows no region.
+// scan returns the regions that overlap the given range, in the order of their keys. scan returns
+// only the first limit regions. If limit <= 0, the result is empty. The result has gaps where the
+// view knows no region.
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&

@@ -158,8 +158,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // If the prewrite succeeds but doesn't commit the transaction, the second phase follows. The commit
 // of the primary decides (Cluster.CommitPrimary, with [commit.keys]):
 //   - The commit timestamp must be above the timestamp of every read that ran before the locks were
-//     written. So run gets the timestamp after the prewrite (commitTimestamp). The timestamp is at
-//     least every MinCommitTS that a store has returned.
+//     written. So run gets the timestamp after the prewrite (commitTimestamp). That timestamp is
+//     >= c.minCommitTS, so raise c.minCommitTS whenever a store returns a higher MinCommitTS. If
+//     commitTimestamp fails, the outcome is rolledBack.
 //   - A CommitTSExpiredError contains a higher MinCommitTS. run tries again with a new timestamp.
 //   - A TxnLockNotFoundError proves that the transaction is rolled back.
 //   - After any other error of CommitPrimary the outcome is unknown. The cluster repeats requests,

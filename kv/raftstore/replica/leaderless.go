@@ -69,8 +69,8 @@ func (r *Replica) Leaderless() bool {
 //     r.silence.confVer. An older description proves nothing, because the peer was perhaps added
 //     later.
 //
-// r.silence.confVer comes from the messages to this peer. A peer without data knows no other
-// ConfVer.
+// A peer without data has no ConfVer in r.region. So r.silence.confVer records the highest ConfVer
+// in the messages that this peer has received while it had no data.
 func (r *Replica) RemovedFrom(current region.Region) bool {
 	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(current.Peers, r.peer)
