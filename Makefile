@@ -109,8 +109,8 @@ unit: ## the short tests of the database, and the graded tests
 	$(GO) test -short -vet=off -timeout 40m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) \
 		./kv ./scheduler/... ./raft/... $$($(GO) list ./... | grep -vxF "$$($(GO) list $(TOOLS))")
 
-race: ## the tests with goroutines, under the race detector | SHORT=1
-	$(GO) test -race $(short) -timeout 40m $$($(GO) list ./kv/... ./scheduler/... | grep -vE '$(PURE)')
+race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
+	$(GO) test -race $(short) -timeout 40m $$($(GO) list $(or $(PKG),./kv/... ./scheduler/...) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1
 	cd kv/tests/interop && $(GO) test $(short) -count=1 -timeout 40m ./...
