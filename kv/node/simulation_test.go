@@ -121,6 +121,7 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	const downtime = 90 * time.Second
 	down := oneOf(random, s.machines...)
 	s.log.Info("a store stays down", "machine", down.ip)
+	back := time.Now().Add(downtime)
 	down.takeDown(downtime, (*process).losePower)
 	if random.IntN(2) == 0 {
 		for _, m := range s.machines {
@@ -134,6 +135,7 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	if err := reader.ReadAll(ctx); err != nil && !s.isNeeded(down) {
 		require.NoError(s.t, err, "without machine %s; the view of health is:\n%v", down.ip, s.health())
 	}
+	time.Sleep(time.Until(back))
 }
 
 // isNeeded reports whether some region has no majority without a machine, as far as the newest of its

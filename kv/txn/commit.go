@@ -49,7 +49,7 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 //     client has sent the commit before.
 //   - Otherwise the error is TxnLockNotFoundError.
 //
-// commitKey also returns the errors of reader.
+// commitKey also returns the errors of reader and of extendCommit.
 func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS, commitTS uint64) error {
 	key := mvcc.NewKey(userKey)
 	lock, err := reader.Lock(key)

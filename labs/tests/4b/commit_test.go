@@ -75,7 +75,13 @@ func TestCommitTimestampIsAboveTheStart(t *testing.T) {
 		commit 10 11 a                 -> ok
 		prewrite 20 a=2                -> ok
 		commit 20 9223372036854775807 a -> ok
-		get 15 a                       -> 1`)
+		get 15 a                       -> 1
+		# extendCommit refuses the timestamp of another transaction's commit
+		prewrite 45 z=1                -> ok
+		commit 45 50 z                 -> ok
+		lock 40 55 z                   -> exists
+		commit 40 50 z                 -> ErrBadTimestamp
+		get 50 z                       -> 1`)
 }
 
 // A client has locked a key before it knew what to write, and has written nothing.
