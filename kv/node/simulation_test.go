@@ -178,6 +178,8 @@ func (s *simulation) isNeeded(down *machine) bool {
 // so that the forgotten entries had replaced others.
 func (s *simulation) forgetWrites(random *rand.Rand) {
 	s.log.Info("a disk forgets")
+	// A replica that the disk forgets altogether is replaced like a dead one, after this time.
+	require.NoError(s.t, s.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "30s"}))
 	kv, _ := s.connect("10.0.3.4", client.Options{})
 	writer := workload.Client{History: s.history, ID: len(s.clients) + 2, KV: kv, Random: random}
 	work := func() {
