@@ -207,6 +207,7 @@ func (p *process) writeLog(e store.WriteLog) error {
 		p.c.logDetail(p, "ends a sync of its raft log")
 	}
 	if err := p.raftLog.Write(e.Batch, e.Durability); err != nil {
+		p.logFailed = true
 		for _, r := range p.replicas {
 			r.written = nil // a part of the batch may be on disk
 		}

@@ -41,6 +41,7 @@ type process struct {
 	snapshotFiles snapshotFiles
 	bootstrapped  bool
 	corrupted     bool            // a bit on a disk has flipped
+	logFailed     bool            // a write to the log has failed since the last start, and may be on disk in part
 	lost          bool            // permanently, because a disk is corrupt
 	keptDown      bool            // during the liveness phase
 	incarnation   int             // counts starts and ends
@@ -118,7 +119,7 @@ func (p *process) start() {
 	c := p.c
 	p.incarnation++
 	*p = process{c: c, id: p.id, log: p.log, data: p.data, otherLog: p.otherLog, snapshotFiles: p.snapshotFiles, bootstrapped: p.bootstrapped,
-		corrupted: p.corrupted, keptDown: p.keptDown, incarnation: p.incarnation, replicas: p.replicas,
+		corrupted: p.corrupted, logFailed: p.logFailed, keptDown: p.keptDown, incarnation: p.incarnation, replicas: p.replicas,
 		waiting: map[uint64]*attempt{}, timestamps: &txn.Timestamps{}, clockSetAt: c.now, drift: c.initialDrift(p)}
 	for _, r := range p.replicas {
 		r.restart(p)
@@ -136,6 +137,7 @@ func (p *process) start() {
 	for _, r := range p.replicas {
 		r.checkStart()
 	}
+	p.logFailed = false
 	if c.now > 0 {
 		c.logf(p, "starts again")
 	}

@@ -65,6 +65,9 @@ func (p *process) replica(regionID uint64) *replicaState {
 	i, ok := slices.BinarySearchFunc(p.replicas, regionID, func(r *replicaState, id uint64) int { return cmp.Compare(r.id, id) })
 	if !ok {
 		r := &replicaState{p: p, id: regionID, written: []logState{{}}}
+		if p.logFailed {
+			r.written = nil
+		}
 		p.replicas = slices.Insert(p.replicas, i, r)
 	}
 	return p.replicas[i]
