@@ -160,8 +160,9 @@ func (p *process) leaseRead(a *attempt) {
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
-	defer snap.Close()
+	// The snapshot is closed before the store gets a turn: it may stop, and must then have none open.
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
+		snap.Close()
 		p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 		return
 	}
@@ -169,7 +170,9 @@ func (p *process) leaseRead(a *attempt) {
 	p.c.cover("lease read")
 	a.term = a.leaseView.Term
 	p.checkFresh(a)
-	p.afterRead(a, p.serve(snap, a))
+	result := p.serve(snap, a)
+	snap.Close()
+	p.afterRead(a, result)
 	p.receive(store.Used{RegionID: a.region})
 }
 

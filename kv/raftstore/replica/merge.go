@@ -395,7 +395,7 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	if err != nil || !ok || c.Epoch != r.region.Epoch || !r.isMember() {
 		return false // apply returns the error
 	}
-	if source := r.cfg.Peer(c.Source); source != nil && source.retired == nil && source.readyToMerge(c.Index) {
+	if source := r.cfg.Peer(c.Source); source != nil && source.hasLogBefore(c.Index) && source.readyToMerge(c.Index) {
 		return false
 	}
 	r.merge.awaited = c.Source

@@ -87,3 +87,13 @@ func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
 
 // Retired reports whether this peer has contradicted its leader, or is a spare copy.
 func (r *Replica) Retired() bool { return r.retired != nil }
+
+// hasLogBefore reports whether this peer, the source of a merge, may be trusted with the entries
+// before its PrepareMerge at index. It has acknowledged them all. If they are missing, it retires:
+// its leader is gone, so no heartbeat will tell.
+func (r *Replica) hasLogBefore(index uint64) bool {
+	if last := r.node.LastIndex(); r.Initialized() && last+1 < index && r.retired == nil {
+		r.retired = fmt.Errorf("it has acknowledged entry %d before a merge, but its log ends at %d", index-1, last)
+	}
+	return r.retired == nil
+}

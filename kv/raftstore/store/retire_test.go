@@ -12,6 +12,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
 	"tinykv/raft"
@@ -118,4 +119,25 @@ func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	c.Tick(600)
 	assert.Error(t, s1.View().Retired)
 	assert.Equal(t, "1", s1.Get("x"))
+}
+
+func TestTargetGetsASnapshotIfItsSourceHasLostAWrite(t *testing.T) {
+	c := storetest.New(t, storetest.Options{Regions: 2})
+	s1, s3 := c.Elect(1), c.Store(3)
+	c.Tick(1)
+	forget := rememberLog(t, s3, 1)
+	s1.MustPut("a", "lost")
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.To.StoreID == 3 {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	c.MustSucceed(s1.Merge(1, 2))
+	c.Tick(3)
+	forget()
+	s3.Start()
+	c.Heal()
+	c.Tick(100)
+	assert.Equal(t, "lost", s3.Get("a"))
 }
