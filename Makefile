@@ -167,9 +167,11 @@ bench: ## a measurement, such as NAME=layers; without NAME, list them
 
 ## Checks of the course
 
+# These checks run make in workspaces, which must not inherit the STAGE of this run.
+unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
 proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools
-	$(if $(filter tools,$(or $(STAGE),tools)),$(GO) test -count=1 -vet=off -timeout 40m $(TOOLS))
-	@$(if $(filter-out tools,$(or $(STAGE),all)),$(LABS) proof $(filter-out tools,$(STAGE)))
+	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) $(GO) test -count=1 -vet=off -timeout 40m $(TOOLS))
+	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)))
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
 	@$(LABS) mutants $(STAGE)
