@@ -44,7 +44,7 @@ sql: $(if $(TIDB),,bin/tidb-server) ## the same with TiDB on top, and a SQL prom
 	@$(GO) build -v -o bin/kv ./kv
 	@./bin/kv sql --tidb-server '$(or $(TIDB),bin/tidb-server)' --prefer-addr 127.0.0.1:2379 $(FLAGS)
 
-bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod
+bin/tidb-server bin/tidb-lightning bin/br: kv/tests/tidb/go.mod kv/tests/tidb/build.sh
 	@GO='$(GO)' sh kv/tests/tidb/build.sh $(@F) bin
 
 start: labs ## take the course: make start DIR=../my-tinykv | FROM=1b

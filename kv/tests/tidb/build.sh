@@ -21,8 +21,11 @@ if ! packages=$(${GO:-go} list -deps "$package" 2>"$output.log"); then
 	exit 1
 fi
 rm -f "$output"
+flags='-s -w'
+# The source has a placeholder where a release names its version. go.mod has the commit of this release.
+[ "$1" != tidb-server ] || flags="$flags -X github.com/pingcap/tidb/pkg/parser/mysql.TiDBReleaseVersion=v8.5.4"
 # go build names each package that it compiles. Other lines are errors.
-${GO:-go} build -v -gcflags=all=-dwarf=false -ldflags='-s -w' -o "$output" "$package" 2>&1 | while read -r line; do
+${GO:-go} build -v -gcflags=all=-dwarf=false -ldflags="$flags" -o "$output" "$package" 2>&1 | while read -r line; do
 	case $line in
 	*" "*) echo "$line" ;;
 	*) [ $((${n:=1} % 50)) != 0 ] || echo "  $n of at most $(echo "$packages" | grep -c .) packages"; n=$((n + 1)) ;;
