@@ -40,7 +40,9 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 		if err != nil || c.rest != nil {
 			return &tipb.AnalyzeMixedResp{}, err
 		}
-		keys, err := analyzeKeys(newCursor(c.snap, req), plan.IdxReq, table.RowPrefixSize)
+		again := newCursor(c.snap, req)
+		defer again.close()
+		keys, err := analyzeKeys(again, plan.IdxReq, table.RowPrefixSize)
 		return &tipb.AnalyzeMixedResp{ColumnsResp: columns, IndexResp: keys}, err
 	}
 	return nil, fmt.Errorf("%w ANALYZE of type %v", expr.ErrUnsupported, plan.Tp)

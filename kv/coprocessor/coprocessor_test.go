@@ -241,10 +241,11 @@ func TestSummariesCountTheRowsOfEachExecutor(t *testing.T) {
 	assert.Equal(t, []uint64{19, 3, 3}, rows)
 }
 
-// watched is a snapshot that notes the most live memory, each time that a batch is read.
+// watched is a snapshot that notes the most live memory, at every 16th value that is read.
 type watched struct {
 	engine.Snapshot
-	most uint64
+	values int
+	most   uint64
 }
 
 func liveBytes() uint64 {
@@ -254,11 +255,11 @@ func liveBytes() uint64 {
 	return stats.HeapAlloc
 }
 
-func (w *watched) Iterator(cf engine.CF, options engine.IterOptions) (engine.Iterator, error) {
-	if cf == engine.Lock {
+func (w *watched) Get(cf engine.CF, key []byte) ([]byte, error) {
+	if w.values++; w.values%16 == 0 {
 		w.most = max(w.most, liveBytes())
 	}
-	return w.Snapshot.Iterator(cf, options)
+	return w.Snapshot.Get(cf, key)
 }
 
 func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
@@ -274,6 +275,7 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 		var resp tipb.SelectResponse
 		run(t, w, req, &resp)
 		assert.EqualValues(t, rows, resp.ExecutionSummaries[1].GetNumProducedRows(), name)
+		assert.NotZero(t, w.most, name)
 		assert.Less(t, w.most, before+3*executorBytes, name)
 	}
 	for pageRows, limit := range map[uint64]int{0: responseBytes, 1 << 20: pageBytes} {
@@ -303,8 +305,8 @@ func TestOnlyALockThatTheScanReachesBlocksIt(t *testing.T) {
 	assert.Len(t, rows, 9, "once the client knows that the delete is committed")
 }
 
-func TestLockBlocksAScanInAnyBatchOfAnyRange(t *testing.T) {
-	const rows = 8 * firstBatch
+func TestLockBlocksAScanInAnyRowOfAnyRange(t *testing.T) {
+	const rows = 8
 	for id := range int64(rows) {
 		snap := snapshotOf(t, sequence(rows, 0), func(b *engine.Batch) {
 			mvcc.PutLock(b, mvcc.NewKey(keyOf(id)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: keyOf(id), StartTS: 15})

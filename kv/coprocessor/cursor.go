@@ -1,24 +1,11 @@
-// The cursor: the pairs of several ranges, one at a time. It reads them in batches with txn.Scan, so it sees what KvScan sees.
+// The cursor: the pairs of several ranges, one at a time. It sees what KvScan sees.
 
 package coprocessor
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
-	"math"
-	"slices"
-
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
-)
-
-const (
-	// firstBatch is small, because a LIMIT may need only a few pairs. Batches then double up to maxBatch pairs, or to about
-	// batchBytes if the pairs are large.
-	firstBatch, maxBatch = 8, 1024
-	batchBytes           = 1 << 20
 )
 
 type cursor struct {
@@ -26,94 +13,70 @@ type cursor struct {
 	read       txn.Read
 	descending bool // set it before the first call of next
 
-	ranges    []region.Range  // what has yet to be fetched
-	batch     []txn.Pair      // fetched, and not returned yet
-	batchSize int             // how many pairs the next batch may have
-	last      []byte          // the key that was returned last
-	partial   engine.Snapshot // for the rest of a range that takes several batches; nil before its second batch
+	ranges []region.Range // not begun yet
+	pairs  *txn.Iterator  // of the current range; nil between two ranges
+	last   txn.Pair       // the pair that was returned last
 
 	stopping bool   // see stop
 	rest     []byte // see Result
 }
 
+// newCursor returns a cursor, which the caller must close.
 func newCursor(snap engine.Snapshot, req Request) *cursor {
-	return &cursor{snap: snap, read: req.Read, ranges: slices.Clone(req.Ranges), batchSize: firstBatch}
+	return &cursor{snap: snap, read: req.Read, ranges: req.Ranges}
 }
 
-// stop makes the cursor end before the next pair. The executors above it then return what they hold, as at the end of the data.
+// stop makes the cursor end before the next pair. The executors above it then return what they
+// hold, as at the end of the data.
 func (c *cursor) stop() { c.stopping = true }
 
-// next returns the next pair, or nil at the end. Errors: txn.KeyIsLockedError, or an error from the snapshot.
+// next returns the next pair, which is valid until the next call, or nil at the end.
+// Errors: txn.KeyIsLockedError, or an error from the snapshot.
 func (c *cursor) next() (*txn.Pair, error) {
-	for len(c.batch) == 0 {
-		if len(c.ranges) == 0 {
-			return nil, nil
+	for c.rest == nil && (c.pairs != nil || len(c.ranges) > 0) {
+		if c.pairs == nil {
+			if err := c.beginRange(); err != nil {
+				return nil, err
+			}
 		}
-		if err := c.fetch(); err != nil {
-			return nil, err
+		switch pair, ok := c.pairs.Next(); {
+		case !ok:
+			if err := c.close(); err != nil {
+				return nil, err
+			}
+		case !c.stopping || pair.Key == nil: // a pair without a key has an error
+			c.last = pair
+			return &c.last, pair.Err
+		case c.descending:
+			c.rest = c.last.Key
+		default:
+			c.rest = pair.Key
 		}
 	}
-	pair := &c.batch[0]
-	if c.stopping {
-		if c.rest = pair.Key; c.descending {
-			c.rest = c.last
-		}
-		return nil, nil
-	}
-	c.batch, c.last = c.batch[1:], pair.Key
-	return pair, pair.Err
+	return nil, nil
 }
 
-// fetch reads a batch of the next range, and removes the part that it has read from the ranges.
-func (c *cursor) fetch() (err error) {
-	r, others := &c.ranges[0], c.ranges[1:]
-	options := txn.ScanOptions{Start: r.Start, End: r.End, Limit: uint32(c.batchSize)}
-	if c.descending {
-		r, others = &c.ranges[len(others)], c.ranges[:len(others)]
-		options.Start, options.End, options.Reverse = r.End, r.Start, true
-	}
-	c.batch, err = txn.Scan(cmp.Or(c.partial, c.snap), options, c.read)
-	switch {
-	case errors.Is(err, txn.ErrResultTooLarge) && c.batchSize > 1: // large rows follow small ones
-		c.batchSize = 1
-		return nil
-	case err != nil:
-		return err
-	case len(c.batch) < c.batchSize:
-		c.ranges, c.partial = others, nil
-		return nil
-	}
-	if last := c.batch[len(c.batch)-1].Key; c.descending {
-		r.End = last
+// beginRange opens the iterator of the next range.
+func (c *cursor) beginRange() (err error) {
+	var options txn.ScanOptions
+	if last := len(c.ranges) - 1; c.descending {
+		options = txn.ScanOptions{Start: c.ranges[last].End, End: c.ranges[last].Start, Reverse: true}
+		c.ranges = c.ranges[:last]
 	} else {
-		r.Start = append(bytes.Clone(last), 0)
+		options = txn.ScanOptions{Start: c.ranges[0].Start, End: c.ranges[0].End}
+		c.ranges = c.ranges[1:]
 	}
-	size := 0
-	for _, pair := range c.batch {
-		size += len(pair.Key) + len(pair.Value)
-	}
-	c.batchSize = min(2*c.batchSize, maxBatch, 1+c.batchSize*batchBytes/max(size, 1))
-	if c.partial != nil {
-		return nil
-	}
-	c.partial = c.snap
-	locks, err := txn.ScanLocks(c.snap, r.Start, r.End, math.MaxUint64, 1)
-	if err == nil && len(locks) == 0 {
-		c.partial = withoutLocks{c.snap}
-	}
+	c.pairs, err = txn.NewIterator(c.snap, options, c.read)
 	return err
 }
 
-// withoutLocks is a snapshot for a range that is known to have no lock. Each scan looks for the next lock, and the engine steps over
-// all deleted locks on its way. After many writes, that would take each batch as long as the rest of the range is.
-type withoutLocks struct{ engine.Snapshot }
-
-// Iterator implements engine.Snapshot.
-func (s withoutLocks) Iterator(cf engine.CF, bounds engine.IterOptions) (engine.Iterator, error) {
-	if cf == engine.Lock {
-		bounds = engine.IterOptions{Lower: []byte{0}, Upper: []byte{0}}
+// close ends the current range, if there is one, and returns the error that cut it short.
+func (c *cursor) close() error {
+	pairs := c.pairs
+	if c.pairs = nil; pairs == nil {
+		return nil
 	}
-	return s.Snapshot.Iterator(cf, bounds)
+	return pairs.Close()
 }
 
 // each calls f for all remaining pairs. Errors come from next and f.

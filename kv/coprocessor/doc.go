@@ -14,7 +14,7 @@
 //	             ▲
 //	           scan          pairs become rows    executor.go, package table
 //	             ▲
-//	           cursor        txn.Scan             cursor.go
+//	           cursor        txn.Iterator         cursor.go
 //
 // Begin with select.go. doc/life-of-a-query.md follows a query through a running cluster.
 //

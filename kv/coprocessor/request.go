@@ -62,6 +62,7 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		req.PageRows = 0 // one key couldn't say what is done
 	}
 	c := newCursor(snap, req)
+	defer c.close() // an error before the last pair that was read has come from next
 	var resp proto.Message
 	var err error
 	switch req.Kind {

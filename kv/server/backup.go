@@ -22,9 +22,6 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// exportPairs is how many pairs a backup reads at a time, unless they are too large for that.
-const exportPairs = 1024
-
 // brErrorLimit is how many errors of one store BR tolerates in a round (RunLoop in its package backup).
 const brErrorLimit = 10
 
@@ -153,27 +150,22 @@ func userBound(bound mvcc.Key) ([]byte, error) {
 }
 
 // export writes the pairs that a read finds in a range. They count as committed at its timestamp. Errors: txn.KeyIsLockedError, or an
-// error from txn.Scan or w.
-func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) error {
-	for limit := uint32(exportPairs); ; {
-		pairs, err := txn.Scan(snap, txn.ScanOptions{Start: start, End: end, Limit: limit}, read)
-		if errors.Is(err, txn.ErrResultTooLarge) && limit > 1 {
-			limit /= 2
-			continue
+// error from the snapshot or w.
+func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) (err error) {
+	it, err := txn.NewIterator(snap, txn.ScanOptions{Start: start, End: end}, read)
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, it.Close()) }()
+	for p, ok := it.Next(); ok; p, ok = it.Next() {
+		if p.Err != nil {
+			return p.Err
 		}
-		if err != nil {
+		if err := w.Add(backup.Pair{Key: p.Key, Value: p.Value, CommitTS: read.TS}); err != nil {
 			return err
 		}
-		for _, p := range pairs {
-			if err := cmp.Or(p.Err, w.Add(backup.Pair{Key: p.Key, Value: p.Value, CommitTS: read.TS})); err != nil {
-				return err
-			}
-		}
-		if len(pairs) < int(limit) {
-			return nil
-		}
-		start = append(pairs[len(pairs)-1].Key, 0)
 	}
+	return nil
 }
 
 // writeDataFile makes a file durable under its name once it is complete. It keeps no file without pairs.

@@ -218,7 +218,7 @@ func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 	b, dir := newBulkServer(t), t.TempDir()
 	old, want, sum := map[string][]byte{"other": {1}}, map[string][]byte{}, backup.Checksum{}
-	for i := range 3 * exportPairs { // more than one page, and more than one write
+	for i := range 3000 { // more than one write
 		key, value := fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, i%1000)
 		old["old"+key], want["new"+key] = value, value
 		sum.Add([]byte("old"+key), value)

@@ -9,7 +9,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// ScanOptions say what Scan reads. Start and End are in the direction of the scan:
+// ScanOptions say what Scan or an Iterator reads. Start and End are in the direction of the scan:
 //
 //	forward:  Start <= key < End   upwards     an empty Start is the first key, an empty End is beyond the last
 //	reverse:  End <= key < Start   downwards   an empty Start is beyond the last key, an empty End is the first
@@ -20,19 +20,18 @@ type ScanOptions struct {
 	Reverse    bool
 }
 
-// Scan returns the first options.Limit pairs of the range, in the direction of the scan. It reads
-// the values at the timestamp read.TS. With KeyOnly every value is nil.
-//
-// Scan treats each key as Get does (blockedBy, valueOfLock), with one difference. Where Get would
-// return a KeyIsLockedError, the scan goes on, so that the client learns of many locks at once. The
-// locked key gets a pair with that error, and the pair counts towards Limit.
-//
-// Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
-// a with its value, and c with a KeyIsLockedError.
-//
-// After an error there is no result. Errors come from [result.add], from the snapshot, or from a
-// stored key that doesn't decode.
-func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
+// Iterator returns the pairs of a range one at a time, for callers that can't hold all of them.
+type Iterator struct {
+	scanner *mvcc.Scanner
+	reader  *mvcc.Reader // for the values of locks
+	read    Read
+	keyOnly bool
+}
+
+// NewIterator returns an Iterator before the first pair of the range, in the direction of the scan.
+// The iterator reads the values at the timestamp read.TS, and ignores options.Limit. The caller
+// must close it before snap. Errors come from the snapshot.
+func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
 	if options.Reverse {
 		lower, upper = upper, lower
@@ -43,31 +42,67 @@ func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, e
 	if err != nil {
 		return nil, err
 	}
+	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
+}
+
+// Next returns the next pair. With keyOnly every value is nil.
+//
+// Next treats each key as Get does (blockedBy, valueOfLock), and skips a key without a value. Where
+// Get would return an error, such as a KeyIsLockedError, the key gets a pair with that error in
+// Pair.Err. A stored key that doesn't decode gets such a pair, too.
+//
+// ok is false at the end of the range. It is also false if the scanner has failed: Close returns
+// that error.
+func (it *Iterator) Next() (pair Pair, ok bool) {
+	for {
+		entry, ok := it.scanner.Next()
+		if !ok {
+			return Pair{}, false
+		}
+		pair, visible := it.read.pairOf(it.reader, entry)
+		if !visible {
+			continue
+		}
+		if it.keyOnly {
+			pair.Value = nil
+		}
+		return pair, true
+	}
+}
+
+// Close releases the iterator, and returns the error that ended it early.
+func (it *Iterator) Close() error {
+	it.reader.Close()
+	return it.scanner.Close()
+}
+
+// Scan returns the first options.Limit pairs of an [Iterator].
+//
+// A locked key doesn't end the scan, so that the client learns of many locks at once. Its pair
+// counts towards Limit.
+//
+// Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
+// a with its value, and c with a KeyIsLockedError.
+//
+// After an error there is no result. Errors come from [result.add] and from the iterator.
+func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
+	it, err := NewIterator(snap, options, read)
+	if err != nil {
+		return nil, err
+	}
 	defer func() {
-		if closeErr := scanner.Close(); err == nil { // a scanner that failed looks like one at the end of the range
+		if closeErr := it.Close(); err == nil { // an iterator that failed looks like one at the end of the range
 			err = closeErr
 		}
 		if err != nil {
 			pairs = nil
 		}
 	}()
-	reader := mvcc.NewReader(snap)
-	defer reader.Close()
 	var found result
 	for len(found.pairs) < int(options.Limit) {
-		entry, ok := scanner.Next()
+		pair, ok := it.Next()
 		if !ok {
 			break
-		}
-		pair, visible, err := read.pairOf(reader, entry)
-		if err != nil {
-			return nil, err
-		}
-		if !visible {
-			continue
-		}
-		if options.KeyOnly {
-			pair.Value = nil
 		}
 		if err := found.add(pair); err != nil {
 			return nil, err
@@ -78,16 +113,16 @@ func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, e
 
 // pairOf returns what Get would return for the key of an entry, as a pair with the user's key. visible says whether the scan
 // returns the pair: it does if the pair has a value or an error.
-func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visible bool, err error) {
+func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visible bool) {
 	key, err := entry.Key.User()
 	if err != nil {
-		return Pair{}, false, err
+		return Pair{Err: err}, true
 	}
 	if entry.Lock == nil || !read.blockedBy(key, entry.Lock) {
-		return Pair{Key: key, Value: entry.Value}, entry.Found, nil
+		return Pair{Key: key, Value: entry.Value}, entry.Found
 	}
 	value, found, err := valueOfLock(reader, key, entry.Lock, read)
-	return Pair{Key: key, Value: value, Err: err}, found || err != nil, nil
+	return Pair{Key: key, Value: value, Err: err}, found || err != nil
 }
 
 // result collects the pairs of a response.

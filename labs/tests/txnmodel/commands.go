@@ -4,6 +4,7 @@ package txnmodel
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -189,10 +190,38 @@ func (s *store) scan() {
 	if options.Limit != 100 {
 		l.text += fmt.Sprint(" --limit=", options.Limit)
 	}
+	scan := txn.Scan
+	if s.c.OneIn(4) {
+		scan = firstPairs
+		l.text += " --with-an-iterator"
+	}
 	s.run(s.rules.Scan, l.text, []any{options, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		pairs, err := txn.Scan(snap, options, read)
+		pairs, err := scan(snap, options, read)
 		return pairs, nil, err
 	}, func(got outcome) { s.expect(got, nil, got.scan(options, read), got.before) })
+}
+
+// firstPairs is txn.Scan by means of a txn.Iterator, which must not look at the limit.
+func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (pairs []txn.Pair, err error) {
+	limit := int(options.Limit)
+	options.Limit = 0
+	it, err := txn.NewIterator(snap, options, read)
+	if err != nil {
+		return nil, err
+	}
+	for len(pairs) < limit && err == nil {
+		pair, ok := it.Next()
+		if !ok {
+			break
+		}
+		if pairs = append(pairs, pair); !errors.As(pair.Err, new(*txn.KeyIsLockedError)) {
+			err = pair.Err
+		}
+	}
+	if err := cmp.Or(err, it.Close()); err != nil {
+		return nil, err
+	}
+	return pairs, nil
 }
 
 func (s *store) prewrite() {
