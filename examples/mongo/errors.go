@@ -30,6 +30,7 @@ const (
 	emptyFieldName      code = 56
 	commandNotFound     code = 59
 	immutableField      code = 66
+	invalidOptions      code = 72
 	invalidNamespace    code = 73
 	writeConflict       code = 112
 	exceededMemoryLimit code = 146

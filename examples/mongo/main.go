@@ -18,7 +18,8 @@
 //
 // # What it leaves out
 //
-// Indexes beside _id, aggregation beyond counting, Decimal128, collations, change streams, and authentication.
+// Indexes beside _id, aggregation beyond counting, Decimal128, collations, change streams, snapshot sessions, and
+// authentication.
 package main
 
 import (

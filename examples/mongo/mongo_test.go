@@ -21,6 +21,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"tinykv/examples/internal/testcluster"
 )
@@ -191,6 +193,41 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 	})
 }
 
+func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
+	c := newCollection(t)
+	count := func(ctx context.Context) (any, error) { return c.CountDocuments(ctx, bson.D{}) }
+	session, err := c.Database().Client().StartSession(options.Session().SetSnapshot(true))
+	require.NoError(t, err)
+	_, err = count(mongo.NewSessionContext(t.Context(), session))
+	assert.ErrorContains(t, err, "snapshot reads outside of a transaction")
+
+	session, err = c.Database().Client().StartSession()
+	require.NoError(t, err)
+	_, err = session.WithTransaction(t.Context(), count,
+		options.Transaction().SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
+	assert.NoError(t, err)
+}
+
+func TestCursorServesOnlyItsTransaction(t *testing.T) {
+	s, ctx := newServer(testcluster.Start(t, 1).Client), t.Context()
+	for name, end := range map[string]func(id string){
+		"open":      func(string) {},
+		"aborted":   func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
+		"committed": func(id string) { s.handle(ctx, commit(id)) },
+		"expired":   func(string) { s.expire(time.Now().Add(2 * transactionLifetime)) },
+	} {
+		s.handle(ctx, startWithInsert(name, name))
+		reply := s.handle(ctx, inTransaction(name, "find", "c", "batchSize", int32(0), "sort", document("a", int32(1))))
+		id := field(field(reply, "cursor").(bson.D), "id")
+		require.NotZero(t, id, name)
+		end(name)
+		if name == "aborted" || name == "committed" {
+			assert.Empty(t, s.cursors, name)
+		}
+		assertError(t, s.handle(ctx, document("getMore", id, "collection", "c", "$db", "test")), cursorNotFound)
+	}
+}
+
 func TestCursorReturnsMoreThanFitsIntoAMessage(t *testing.T) {
 	const count = 4
 	c := newCollection(t)
@@ -241,6 +278,15 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	}
 	for _, command := range []bson.D{
 		document("createIndexes", "c"),
+		document("find", "c", "readConcern", document("level", "snapshot")),
+		document("find", "c", "readConcern", document("level", "eventual")),
+		document("find", "c", "readConcern", document("atClusterTime", bson.Timestamp{T: 1})),
+		document("find", "c", "readConcern", document("afterClusterTime", bson.Timestamp{T: 1})),
+		document("find", "c", "apiVersion", "2"),
+		append(deleteWhere(bson.D{}), document("writeConcern", document("w", 3))...),
+		append(deleteWhere(bson.D{}), document("writeConcern", document("w", "twoRegions"))...),
+		append(deleteWhere(bson.D{}), document("writeConcern", document("w", bson.D{}))...),
+		append(deleteWhere(bson.D{}), document("startTransaction", true, "autocommit", false)...),
 		document("create", "d", "capped", true),
 		document("find", "empty", "filter", document("a", document("$mod", bson.A{2, 0}))),
 		document("find", "c", "filter", 5),

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"tinykv/kv/client"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 // cursor is what is left of a query. Without a sort it holds one batch, and the next one is read by the transaction of getMore.
 // So, as in MongoDB, only a cursor in a transaction sees one snapshot.
 type cursor struct {
+	owner       *client.Txn // only this transaction may go on; nil: only commands outside of transactions
 	collection  collection
 	filter      filter // its start moves on with each batch
 	order       bson.D
@@ -35,7 +38,7 @@ type cursor struct {
 func find(r *request) (bson.D, error) {
 	c := &cursor{
 		collection: r.collection(r.name), filter: r.filter(optional(r.arguments, "filter", bson.D{})), order: r.order(),
-		project: r.projection("projection"), skip: r.count("skip", 0), limit: r.limit(),
+		project: r.projection("projection"), skip: r.count("skip", 0), limit: r.limit(), owner: r.owner,
 	}
 	size, single := r.count("batchSize", firstBatchSize), optional(r.arguments, "singleBatch", false)
 	if err := r.check(); err != nil {
@@ -60,8 +63,8 @@ func getMore(r *request) (bson.D, error) {
 		return nil, err
 	}
 	c := r.server.takeCursor(id)
-	if c == nil || c.collection != in {
-		return nil, cursorNotFound.errorf("cursor id %d not found", id)
+	if c == nil || c.collection != in || c.owner != r.owner {
+		return nil, cursorNotFound.errorf("cursor id %d not found: it may belong to another transaction, or have ended with it", id)
 	}
 	if size == 0 {
 		size = math.MaxInt32

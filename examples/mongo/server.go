@@ -35,6 +35,7 @@ type request struct {
 	server *server
 	ctx    context.Context
 	txn    *client.Txn // nil for a local command
+	owner  *client.Txn // txn, if it is the transaction of a session
 	name   string
 	db     string
 }
@@ -56,11 +57,45 @@ var dataCommands = map[string]handler{
 	"create": create, "drop": drop, "dropDatabase": drop, "listCollections": listCollections, "listDatabases": listDatabases,
 }
 
-// generalFields may be part of any command. Every read and write concern is met: reads see all earlier commits, and a commit is
-// on the disks of a majority.
+// generalFields may be part of any command. See checkGeneralFields.
 var generalFields = []string{
 	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern", "writeConcern",
 	"maxTimeMS", "comment", "apiVersion", "apiStrict", "apiDeprecationErrors", "allowDiskUse", "bypassDocumentValidation",
+}
+
+// checkGeneralFields refuses the guarantees that the front doesn't give. It gives the others without
+// being asked: a read sees all earlier commits, a transaction sees one snapshot, and a commit is on
+// the disks of a majority.
+func checkGeneralFields(command bson.D) error {
+	args := newArguments(command)
+	inTransaction, starts := args.take("txnNumber") != missing{}, args.take("startTransaction") != missing{}
+	if !inTransaction && (starts || args.take("autocommit") != missing{}) {
+		args.fail(invalidOptions.errorf("startTransaction and autocommit need a txnNumber"))
+	}
+	if optional(args, "apiVersion", "1") != "1" {
+		args.fail(notImplemented.errorf("the only apiVersion is \"1\""))
+	}
+	args.count("maxTimeMS", 0)
+
+	read := newArguments(optional(args, "readConcern", bson.D{}))
+	if inTransaction && !starts && len(read.left) > 0 {
+		read.fail(invalidOptions.errorf("only the first command of a transaction may have a readConcern"))
+	}
+	switch level := optional(read, "level", "local"); {
+	case level == "snapshot" && !inTransaction:
+		read.fail(notImplemented.errorf("snapshot reads outside of a transaction are not supported: start one"))
+	case !slices.Contains([]string{"local", "available", "majority", "linearizable", "snapshot"}, level):
+		read.fail(failedToParse.errorf("unknown level of readConcern: %.100s", level))
+	}
+
+	write := newArguments(optional(args, "writeConcern", bson.D{}))
+	write.ignore("j", "fsync", "wtimeout") // a write never waits for more than its commit
+	if w := write.take("w"); w != (missing{}) && w != "majority" {
+		if copies, whole := wholeNumber(w); !whole || copies < 0 || copies > 1 {
+			write.fail(notImplemented.errorf("the w of a writeConcern must be 0, 1 or \"majority\""))
+		}
+	}
+	return cmp.Or(args.err, read.check(), write.check())
 }
 
 // handle returns the reply to a command.
@@ -96,6 +131,12 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson.D, error) {
 	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, name: command[0].Key}
 	r.db = optional(r.arguments, "$db", "")
+	if err := checkGeneralFields(command); err != nil {
+		return nil, err
+	}
+	if field(command, "txnNumber") != (missing{}) {
+		r.owner = txn
+	}
 	if run := localCommands[r.name]; run != nil {
 		return run(r)
 	}

@@ -53,6 +53,10 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	if optional(args, "autocommit", true) {
 		args.fail(illegalOperation.errorf("Transaction numbers are only allowed in transactions here: use retryWrites=false"))
 	}
+	name := command[0].Key
+	if name == "commitTransaction" { // server.run checks the other commands
+		args.fail(checkGeneralFields(command))
+	}
 	if args.err != nil {
 		return args.err
 	}
@@ -62,7 +66,11 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	}
 	ses.mu.Lock()
 	defer ses.mu.Unlock()
-	name := command[0].Key
+	defer func(open *client.Txn) {
+		if open != nil && open != ses.txn {
+			s.closeCursors(open)
+		}
+	}(ses.txn)
 	switch {
 	case number < ses.number, number == ses.number && start:
 		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
@@ -109,6 +117,13 @@ func (ses *session) abort() {
 		ses.txn.Rollback()
 		ses.txn = nil
 	}
+}
+
+// closeCursors frees the cursors of a transaction that has ended.
+func (s *server) closeCursors(owner *client.Txn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return c.owner == owner })
 }
 
 // session returns the session with an id, which may be new.

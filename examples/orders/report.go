@@ -27,9 +27,28 @@ func linesOfCode(pattern string) (n int) {
 	return n
 }
 
+const legend = `Two designs of one order service run side by side, each on three machines, under the same faults.
+  units    three databases that know nothing of each other; each record has ONE copy
+  cluster  one TinyKV cluster with transactions; each record has THREE copies
+A machine that hangs or is killed is a unit, or the cluster's leader.
+`
+
+const chartLegend = `
+A line is a second. ██████████: all calls of that second failed. ··········: none did.`
+
+const lesson = `
+The lesson (doc/orders.md):
+- Units can always create an order, because any unit will do. But an order waits for its only copy,
+  and no unit knows whether another one has the same cart: so retries make duplicates, which get paid.
+- The cluster pauses for an election. Then every record is there, and a retry finds the first attempt.
+- The copies shorten the outage; standbys would do that for units, too. The transactions prevent
+  duplicates and wrong sums.
+`
+
 func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	units, cluster := outcomes[0], outcomes[1]
 	row := func(name string, a, b any) { fmt.Fprintf(w, "%-36s %8v %8v\n", name, a, b) }
+	fmt.Fprint(w, "\n", legend)
 	row(fmt.Sprintf("\n%-36s", fmt.Sprint(rate*len(schedule), " buyers")), "units", "cluster")
 	row("failed creations", units.failed.creations, cluster.failed.creations)
 	row("failed queries", units.failed.queries, cluster.failed.queries)
@@ -46,6 +65,7 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 		n := min((failed*width+rate-1)/rate, width)
 		return strings.Repeat("█", n) + strings.Repeat("·", width-n)
 	}
+	fmt.Fprintln(w, chartLegend)
 	fmt.Fprintf(w, "\n     failed creations        failed queries\n  s  units      cluster      units      cluster\n")
 	for second, p := range schedule {
 		a, b := units.seconds[second], cluster.seconds[second]
@@ -55,6 +75,7 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 		line := fmt.Sprintf("%3d  %s %s   %s %s  %s", second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
 		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
+	fmt.Fprint(w, lesson)
 	for second := 0; schedule[second] == calm; second++ {
 		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
 			fmt.Fprintln(w, "\nCalls failed before the first fault, so this machine is too busy for these figures. Run bin/orders with a lower -rate.")

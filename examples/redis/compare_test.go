@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -51,13 +52,15 @@ zrevrangebyscore ZSET BOUND BOUND RANGEOPTION RANGEOPTION; zscan ZSET 0 count 10
 zadd ZSET SCORE NAME SCORE NAME SCORE NAME; zadd ZSET ADDOPTION ADDOPTION SCORE NAME; zadd ZSET ADDOPTION SCORE NAME SCORE NAME
 zincrby ZSET SCORE NAME; zrem ZSET NAME NAME; zremrangebyrank ZSET INDEX INDEX; zremrangebyscore ZSET BOUND BOUND
 zpopmin ZSET COUNT; zpopmax ZSET COUNT
-zadd lex 7 NAME 7 NAME 7 NAME; zlexcount lex LEX LEX; zrange lex LEX LEX bylex RANGEOPTION; zrangebylex lex LEX LEX RANGEOPTION
-zrevrangebylex lex LEX LEX RANGEOPTION; zremrangebylex lex LEX LEX`, "\n")
+zadd lex 7 NAME 7 NAME 7 NAME; zlexcount LEXSET LEX LEX; zrange LEXSET LEX LEX bylex RANGEOPTION
+zrangebylex LEXSET LEX LEX RANGEOPTION; zrevrangebylex LEXSET LEX LEX RANGEOPTION; zremrangebylex LEXSET LEX LEX
+hello PROTOCOL; hello PROTOCOL setname name; client getname; config get databases`, "\n")
 
 // choices for the words of templates, separated by "|". EMPTY is the empty string. No key expires during a run.
 var choices = map[string]string{
 	"STR": "s1|s2|s3|s1|s2|s3|KEY", "HASH": "h1|h2|h1|h2|h1|KEY", "SET": "t1|t2|t3|t1|t2|t3|KEY", "LIST": "l1|l2|l1|l2|l1|KEY",
 	"ZSET": "z1|z2|z1|z2|z1|KEY", "KEY": "s1|s2|s3|h1|h2|t1|t2|t3|l1|l2|z1|z2|EMPTY|\xff\x00", "MAYBEKEY": "|KEY",
+	"LEXSET": "lex|ZSET", "PROTOCOL": "2|3|3|4|x",
 	"NAME":  "a|b|c|d|ab|a\x00|\xff|EMPTY|1|10",
 	"VALUE": "a|hello|EMPTY|\r\n|1|-5|007|1.5",
 	"INT":   "1|2|-3|0|100|-7|9223372036854775807|-9223372036854775808|9223372036854775808|+1|-0",
@@ -116,6 +119,8 @@ func (g generator) expand(template string) (words []string) {
 func (g generator) command(templates []string) []string {
 	words := g.expand(g.pick(templates))
 	switch junk, last := g.pick([]string{"junk", "", "nx", " 1"}), len(words)-1; {
+	case slices.Contains([]string{"hello", "client", "config"}, words[0]): // the front has only a part of these
+		return words
 	case strings.HasSuffix(words[0], "scan") || g.IntN(8) > 0: // without its COUNT a scan returns any part
 		return words
 	case g.IntN(3) == 0 && last > 0:
@@ -166,6 +171,9 @@ func (c *comparison) run(words []string) (got, want any) {
 // popTheSame removes the members that the front has popped from Redis's set. It returns got if Redis could have replied that.
 func (c *comparison) popTheSame(words []string, got any) any {
 	popped, counted := got.([]any)
+	if set, isSet := got.(container); isSet {
+		popped, counted = set.items, true
+	}
 	if text, _ := got.(string); strings.HasPrefix(text, "$") {
 		popped = []any{got}
 	}
@@ -192,6 +200,8 @@ func normalize(name string, got, want any) (any, any) {
 		return sorted(got, 1), sorted(want, 1)
 	case "hgetall", "hscan", "zscan":
 		return sorted(got, 2), sorted(want, 2)
+	case "hello":
+		return withoutID(got), withoutID(want)
 	case "ttl", "pttl", "expiretime", "pexpiretime":
 		var a, b int64
 		fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &a, &b)
@@ -207,8 +217,15 @@ func normalize(name string, got, want any) (any, any) {
 	return got, want
 }
 
-// sorted sorts the groups of an array, or of the page of a scan.
+var connectionID = regexp.MustCompile(`"\$id", ":\d+"`)
+
+func withoutID(hello any) string { return connectionID.ReplaceAllString(fmt.Sprintf("%#v", hello), "") }
+
+// sorted sorts the groups of an array or a container, or of the page of a scan.
 func sorted(answer any, groupSize int) any {
+	if c, isContainer := answer.(container); isContainer {
+		return []any{c.kind, sorted(c.items, groupSize)}
+	}
 	items, isArray := answer.([]any)
 	if !isArray {
 		return answer
@@ -261,6 +278,21 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	assert.Empty(t, storedPairs(t, cluster.Client, elementPrefix), "elements after FLUSHALL and a sweep")
 	assert.Len(t, storedPairs(t, cluster.Client, expiryPrefix), len(storedPairs(t, cluster.Client, metaPrefix)),
 		"only placeholders are left, each with one expiry")
+}
+
+func TestHelloChoosesTheTypesOfReplies(t *testing.T) {
+	c := dial(t, startFront(t, testcluster.Start(t, 1)))
+	c.doAll("hset h f v; zadd z 1.5 a; hello 3")
+	assert.Equal(t, container{'%', []any{"$f", "$v"}}, c.doAll("hgetall h"))
+	assert.Equal(t, []any{[]any{"$a", ",1.5"}}, c.doAll("zrange z 0 -1 withscores"))
+	assert.Regexp(t, `(?s)^=txt:# Server`, c.do("info"))
+	assert.Equal(t, "_", c.doAll("hello 4; get missing"), "a refused HELLO changes nothing")
+	assert.Equal(t, "nil", c.doAll("hello 2; get missing"))
+}
+
+func TestRangeByLexPassesSeveralScores(t *testing.T) {
+	c := dial(t, startFront(t, testcluster.Start(t, 1)))
+	assert.Equal(t, []any{"$b", "$c"}, c.doAll("zadd z 1 a 2 b 3 c; zrange z [b [c bylex"))
 }
 
 func TestEveryDataCommandIsGenerated(t *testing.T) {

@@ -59,7 +59,13 @@ func dial(t *testing.T, addr string) *connection {
 	return &connection{t, conn, bufio.NewReader(conn)}
 }
 
-// do sends a command. A reply is a []any, or a string that begins with its type: "+OK", "-ERR", ":1", "$text"; or "nil" or "nil array".
+// A container is a set or a map of RESP3. The items of a map are its keys and values in turn.
+type container struct {
+	kind  byte
+	items []any
+}
+
+// do sends a command. A reply is a []any, a container, or a string that begins with its type: "+OK", "-ERR", ":1", "$text"; or "nil" or "nil array".
 func (c *connection) do(words ...string) any {
 	c.send(string(bulks(words)))
 	return c.receive()
@@ -89,15 +95,21 @@ func (c *connection) receive() any {
 		return "nil"
 	case line == "*-1":
 		return "nil array"
-	case line[0] == '$':
+	case line[0] == '$', line[0] == '=':
 		data := make([]byte, n+2)
 		_, err := io.ReadFull(c.in, data)
 		require.NoError(c.t, err)
-		return "$" + string(data[:n])
-	case line[0] == '*':
+		return line[:1] + string(data[:n])
+	case line[0] == '*', line[0] == '~', line[0] == '%':
+		if line[0] == '%' {
+			n *= 2
+		}
 		items := make([]any, n)
 		for i := range items {
 			items[i] = c.receive()
+		}
+		if line[0] != '*' {
+			return container{line[0], items}
 		}
 		return items
 	}

@@ -12,7 +12,7 @@ func (c *call) hashFields(names ...string) (*object, map[string]string) {
 
 func hget(c *call) reply {
 	_, found := c.hashFields(c.args[1])
-	return bulkOrNull(found[c.args[1]], len(found) > 0)
+	return c.bulkOrNull(found[c.args[1]], len(found) > 0)
 }
 
 func hmget(c *call) reply {
@@ -20,7 +20,7 @@ func hmget(c *call) reply {
 	var values []reply
 	for _, name := range c.args[1:] {
 		value, exists := found[name]
-		values = append(values, bulkOrNull(value, exists))
+		values = append(values, c.bulkOrNull(value, exists))
 	}
 	return array(values...)
 }
@@ -41,6 +41,9 @@ func hgetAll(c *call) reply {
 		if c.name != "hkeys" {
 			items = append(items, fields[name])
 		}
+	}
+	if c.name == "hgetall" {
+		return c.asMap(bulks(items))
 	}
 	return bulks(items)
 }

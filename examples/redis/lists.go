@@ -89,18 +89,18 @@ func pop(s side) handler {
 		count, counted := c.optionalCount()
 		switch o := c.collection(c.args[0], kindList); {
 		case !counted:
-			return firstOf(c.pop(o, s, 1))
+			return c.firstOf(c.pop(o, s, 1))
 		case !o.exists():
-			return nullArray
+			return c.nullArray()
 		default:
 			return bulks(c.pop(o, s, count))
 		}
 	}
 }
 
-func firstOf(values []string) reply {
+func (c *call) firstOf(values []string) reply {
 	if len(values) == 0 {
-		return null
+		return c.null()
 	}
 	return bulk(values[0])
 }
@@ -108,12 +108,12 @@ func firstOf(values []string) reply {
 func lmove(c *call, from, to side) reply {
 	source := c.collection(c.args[0], kindList)
 	if !source.exists() {
-		return null
+		return c.null()
 	}
 	target := c.collection(c.args[1], kindList)
 	values := c.pop(source, from, 1)
 	c.push(target, to, values...)
-	return firstOf(values)
+	return c.firstOf(values)
 }
 
 // index returns an argument as an index from the head, and whether the list has it.
@@ -128,10 +128,10 @@ func (c *call) index(o *object, text string) (int64, bool) {
 func lindex(c *call) reply {
 	if o := c.collection(c.args[0], kindList); o.exists() {
 		if i, found := c.index(o, c.args[1]); found {
-			return firstOf(c.elements(o, i, 1))
+			return c.firstOf(c.elements(o, i, 1))
 		}
 	}
-	return null
+	return c.null()
 }
 
 func lset(c *call) reply {

@@ -20,7 +20,7 @@
 //
 // # What it leaves out
 //
-// Blocking commands, pub/sub, streams, bitmaps, scripts, RESP3, and authentication.
+// Blocking commands, pub/sub, streams, bitmaps, scripts, and authentication.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// RESP2, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are read here, because redcon's reader
+// RESP, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are read here, because redcon's reader
 // has no limits, and panics on a length that overflows.
 
 package main
@@ -113,11 +113,7 @@ func splitInline(line string) (words []string, _ error) {
 // reply is an encoded reply.
 type reply string
 
-const (
-	ok        reply = "+OK\r\n"
-	null      reply = "$-1\r\n"
-	nullArray reply = "*-1\r\n"
-)
+const ok reply = "+OK\r\n"
 
 func status(text string) reply         { return reply(redcon.AppendString(nil, text)) }
 func errorReply(text string) reply     { return reply(redcon.AppendError(nil, text)) }
@@ -129,13 +125,6 @@ func boolean(b bool) reply {
 		return integer(1)
 	}
 	return integer(0)
-}
-
-func bulkOrNull(text string, found bool) reply {
-	if !found {
-		return null
-	}
-	return bulk(text)
 }
 
 func array(items ...reply) reply {
@@ -152,4 +141,48 @@ func bulks(texts []string) reply {
 		b = redcon.AppendBulkString(b, text)
 	}
 	return reply(b)
+}
+
+// protocol encodes the replies that differ between the versions of RESP. A connection begins with
+// RESP2, the zero value. RESP3 has types for null, doubles, maps and sets.
+type protocol struct{ resp3 bool }
+
+func (p protocol) choose(resp2, resp3 reply) reply {
+	if p.resp3 {
+		return resp3
+	}
+	return resp2
+}
+
+func (p protocol) null() reply      { return p.choose("$-1\r\n", "_\r\n") }
+func (p protocol) nullArray() reply { return p.choose("*-1\r\n", "_\r\n") }
+
+func (p protocol) bulkOrNull(text string, found bool) reply {
+	if !found {
+		return p.null()
+	}
+	return bulk(text)
+}
+
+func (p protocol) double(f float64) reply {
+	text := formatScore(f)
+	return p.choose(bulk(text), reply(","+text+"\r\n"))
+}
+
+// verbatim returns text that a client shows as it is.
+func (p protocol) verbatim(text string) reply {
+	return p.choose(bulk(text), "="+bulk("txt:" + text)[1:])
+}
+
+// asSet turns an array into a set.
+func (p protocol) asSet(members reply) reply { return p.choose("*", "~") + members[1:] }
+
+// asMap turns an array of keys and values in turn into a map, whose length counts the pairs.
+func (p protocol) asMap(items reply) reply {
+	if !p.resp3 {
+		return items
+	}
+	length, rest, _ := strings.Cut(string(items[1:]), "\r\n")
+	n, _ := parseInt(length)
+	return reply(fmt.Sprintf("%%%d\r\n%s", n/2, rest))
 }

@@ -34,12 +34,28 @@ func selectDB(c *call) reply {
 	return ok
 }
 
-// hello refuses RESP3. Clients then fall back to RESP2.
+// hello may choose the version of the protocol, and name the connection.
 func hello(c *call) reply {
-	c.refuseIf(len(c.args) > 0 && c.args[0] != "2", "NOPROTO unsupported protocol version")
-	c.refuseIf(len(c.args) > 1, "ERR HELLO takes no options here, and there is no authentication")
-	return array(bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion), bulk("proto"), integer(2),
-		bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"), bulk("modules"), array())
+	chosen := *c.options
+	if len(c.args) > 0 {
+		version, valid := parseInt(c.args[0])
+		c.refuseIf(!valid, "ERR Protocol version is not an integer or out of range")
+		c.refuseIf(version != 2 && version != 3, "NOPROTO unsupported protocol version")
+		chosen.resp3 = version == 3
+	}
+	for i := 1; i < len(c.args); i += 2 {
+		c.refuseIf(strings.EqualFold(c.args[i], "auth"), "ERR there is no authentication here: connect without a password")
+		if !strings.EqualFold(c.args[i], "setname") || i+1 == len(c.args) {
+			return c.refuse(fmt.Sprintf("ERR Syntax error in HELLO option '%.128s'", c.args[i]))
+		}
+		chosen.clientName = c.args[i+1]
+	}
+	if c.refusal == "" {
+		*c.options = chosen
+	}
+	return c.asMap(array(bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion),
+		bulk("proto"), c.choose(integer(2), integer(3)), bulk("id"), integer(0),
+		bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"), bulk("modules"), array()))
 }
 
 func clientCommand(c *call) reply {
@@ -48,7 +64,7 @@ func clientCommand(c *call) reply {
 		c.clientName = c.args[1]
 		return ok
 	case sub == "getname" && len(c.args) == 1:
-		return bulkOrNull(c.clientName, c.clientName != "")
+		return c.bulkOrNull(c.clientName, c.clientName != "")
 	}
 	return c.refuseSubcommand()
 }
@@ -57,8 +73,8 @@ func (c *call) refuseSubcommand() reply {
 	return c.refuse(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%.128s'", c.args[0]))
 }
 
-func info(*call) reply {
-	return bulk("# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\nserver_name:tinykv\r\n\r\n" +
+func info(c *call) reply {
+	return c.verbatim("# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\nserver_name:tinykv\r\n\r\n" +
 		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
 }
 
@@ -69,7 +85,7 @@ func memory(c *call) reply {
 	}
 	o := c.lookup(c.args[1])
 	if !o.exists() {
-		return null
+		return c.null()
 	}
 	size := len(o.metaKey) + len(o.encode())
 	if o.count > 0 {
@@ -118,7 +134,7 @@ func config(c *call) reply {
 				found = append(found, name, all[name])
 			}
 		}
-		return bulks(found)
+		return c.asMap(bulks(found))
 	case sub == "set" && len(c.args) == 3:
 		name, value := strings.ToLower(c.args[1]), c.args[2]
 		if _, known := encodingConfig[name]; known {

@@ -29,6 +29,7 @@ type session struct {
 
 // options are what commands can change about their connection.
 type options struct {
+	protocol
 	db         byte
 	clientName string
 }
@@ -142,7 +143,7 @@ func (s *session) exec(ctx context.Context) reply {
 	replies, err := s.execute(ctx, s.queue, s.watched)
 	switch {
 	case errors.Is(err, errWatchedKeyChanged):
-		return nullArray
+		return s.nullArray()
 	case err != nil:
 		return failure(err)
 	}

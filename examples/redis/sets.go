@@ -45,9 +45,9 @@ func spop(c *call) reply {
 	}
 	switch {
 	case counted:
-		return bulks(members)
+		return c.asSet(bulks(members))
 	case len(members) == 0:
-		return null
+		return c.null()
 	}
 	return bulk(members[0])
 }
@@ -88,7 +88,7 @@ func (c *call) combineSets(keys []string, op setOperation) []string {
 }
 
 func combine(op setOperation) handler {
-	return func(c *call) reply { return bulks(c.combineSets(c.args, op)) }
+	return func(c *call) reply { return c.asSet(bulks(c.combineSets(c.args, op))) }
 }
 
 func combineAndStore(op setOperation) handler {

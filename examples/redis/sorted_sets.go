@@ -46,15 +46,21 @@ func (c *call) removeMembers(o *object, members []member) {
 	}
 }
 
-func membersReply(members []member, withScores bool) reply {
-	var items []string
+// membersReply returns members, or members and their scores in turn. With paired, each member and
+// its score are an array of their own.
+func (c *call) membersReply(members []member, withScores, paired bool) reply {
+	var items []reply
 	for _, m := range members {
-		items = append(items, m.name)
-		if withScores {
-			items = append(items, formatScore(decodeScore(m.score)))
+		switch {
+		case !withScores:
+			items = append(items, bulk(m.name))
+		case paired:
+			items = append(items, array(bulk(m.name), c.double(decodeScore(m.score))))
+		default:
+			items = append(items, bulk(m.name), c.double(decodeScore(m.score)))
 		}
 	}
-	return bulks(items)
+	return array(items...)
 }
 
 // zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members.
@@ -79,7 +85,7 @@ func zadd(c *call) reply {
 	has, scores, names := c.zaddArguments()
 	o := c.collection(c.args[0], kindSortedSet)
 	known := c.getFields(o, names...)
-	counted, lastScore := 0, null
+	counted, lastScore := 0, c.null()
 	for i, name := range names {
 		score := scores[i]
 		encoded, found := known[name]
@@ -96,7 +102,7 @@ func zadd(c *call) reply {
 				continue
 			}
 		}
-		lastScore = bulk(formatScore(score))
+		lastScore = c.double(score)
 		if encodeScore(score) == encoded {
 			continue
 		}
@@ -130,9 +136,9 @@ func zscore(c *call) reply {
 	var scores []reply
 	for _, name := range c.args[1:] {
 		if score, found := known[name]; found {
-			scores = append(scores, bulk(formatScore(decodeScore(score))))
+			scores = append(scores, c.double(decodeScore(score)))
 		} else {
-			scores = append(scores, null)
+			scores = append(scores, c.null())
 		}
 	}
 	if c.name == "zscore" {
@@ -146,7 +152,7 @@ func zrank(d direction) handler {
 		o, name := c.collection(c.args[0], kindSortedSet), c.args[1]
 		score, found := c.getFields(o, name)[name]
 		if !found {
-			return null
+			return c.null()
 		}
 		before := int64(len(c.members(o, span{o.scorePrefix(), o.indexKey(member{score, name})}, ascending, o.count)))
 		if d == descending {
@@ -159,11 +165,11 @@ func zrank(d direction) handler {
 func zpop(d direction) handler {
 	return func(c *call) reply {
 		c.refuseIf(len(c.args) > 2, errSyntax)
-		count, _ := c.optionalCount()
+		count, counted := c.optionalCount()
 		o := c.collection(c.args[0], kindSortedSet)
 		members := c.members(o, withPrefix(o.scorePrefix()), d, count)
 		c.removeMembers(o, members)
-		return membersReply(members, true)
+		return c.membersReply(members, true, c.resp3 && counted)
 	}
 }
 
@@ -237,13 +243,8 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	}
 	o := c.collection(c.args[0], kindSortedSet)
 	base := o.scorePrefix()
-	switch s.by {
-	case byRank:
+	if s.by == byRank {
 		s.offset, s.limit = indexRange(start, stop, o.count)
-	case byLex: // such a range assumes that all members have the same score
-		if first := c.members(o, withPrefix(base), ascending, 1); len(first) > 0 {
-			base += first[0].score
-		}
 	}
 	if s.limit < 0 || s.limit > o.count {
 		s.limit = o.count
@@ -251,8 +252,40 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	if s.offset < 0 || s.offset >= o.count {
 		return o, nil
 	}
+	if s.by == byLex {
+		first, last := c.members(o, withPrefix(base), ascending, 1), c.members(o, withPrefix(base), descending, 1)
+		if len(first) == 0 || len(last) == 0 { // the transaction has failed
+			return o, nil
+		}
+		if first[0].score != last[0].score {
+			return o, walkByLex(c.members(o, withPrefix(base), s.direction, o.count), low, high, s)
+		}
+		base += first[0].score
+	}
 	members := c.members(o, span{low.key(base), high.key(base)}, s.direction, s.offset+s.limit)
 	return o, members[min(int(s.offset), len(members)):]
+}
+
+// walkByLex selects from all members, which are in the direction of s, if their scores differ. Then
+// the names are not sorted, and Redis promises nothing. We do what it does with a small set: begin
+// at the first member within the near bound, and end at the first one beyond the far bound.
+func walkByLex(members []member, low, high bound, s selection) []member {
+	const base = "." // a bound needs one
+	near := func(m member) bool { return base+m.name >= low.key(base) }
+	far := func(m member) bool { return base+m.name < high.key(base) }
+	if s.direction == descending {
+		near, far = far, near
+	}
+	start := slices.IndexFunc(members, near)
+	if start < 0 || !far(members[start]) || !far(members[0]) || !near(members[len(members)-1]) {
+		return nil
+	}
+	members = members[min(start+int(s.offset), len(members)):]
+	end := 0
+	for end < min(len(members), int(s.limit)) && far(members[end]) {
+		end++
+	}
+	return members[:end]
 }
 
 // zrange returns ZRANGE or one of its older forms. Only ZRANGE takes its kind and direction from options.
@@ -279,7 +312,7 @@ func zrange(by rangeKind, d direction) handler {
 		c.refuseIf(s.limit != -1 && s.by == byRank, errSyntax+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
 		c.refuseIf(withScores && s.by == byLex, errSyntax+", WITHSCORES not supported in combination with BYLEX")
 		_, members := c.selectMembers(s)
-		return membersReply(members, withScores)
+		return c.membersReply(members, withScores, c.resp3)
 	}
 }
 

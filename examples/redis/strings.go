@@ -11,14 +11,14 @@ import (
 
 func get(c *call) reply {
 	o := c.lookupString(c.args[0])
-	return bulkOrNull(o.value, o.exists())
+	return c.bulkOrNull(o.value, o.exists())
 }
 
 func mget(c *call) reply {
 	values := make([]reply, len(c.args))
 	for i, key := range c.args {
 		o := c.lookup(key)
-		values[i] = bulkOrNull(o.value, o.kind == kindString)
+		values[i] = c.bulkOrNull(o.value, o.kind == kindString)
 	}
 	return array(values...)
 }
@@ -101,7 +101,7 @@ func set(c *call) reply {
 	if opts.get {
 		answer = get(c)
 	} else if skipped {
-		answer = null
+		answer = c.null()
 	}
 	switch {
 	case skipped:
