@@ -10,11 +10,8 @@ import (
 	"tinykv/kv/coprocessor"
 )
 
-const binaryCollationsHelp = "push down comparisons of strings and LIKE, too; they then fail in collations such as utf8mb4_general_ci"
-
 func newBlacklistCommand() *cobra.Command {
-	var binaryCollations bool
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Use:   "blacklist",
 		Short: "Print the SQL that tells TiDB what the stores don't evaluate",
 		Long: `Print the SQL that fills TiDB's table mysql.expr_pushdown_blacklist. Run it once for a cluster, and its last statement on each
@@ -22,10 +19,8 @@ other TiDB server that is running. Without it, a query fails if TiDB pushes down
 		Example: "  go run ./kv blacklist | mysql --host 127.0.0.1 --port 4000 --user root",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprint(cmd.OutOrStdout(), coprocessor.BlacklistSQL(binaryCollations))
+			_, err := fmt.Fprint(cmd.OutOrStdout(), coprocessor.BlacklistSQL())
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&binaryCollations, "binary-collations", false, binaryCollationsHelp)
-	return cmd
 }

@@ -28,7 +28,6 @@ func newSQLCommand() *cobra.Command {
 	f := playFlags{engine: open.Default}
 	var program string
 	var servers int
-	var binaryCollations bool
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
 		Short: "Try SQL: the cluster of play with TiDB on top, and a prompt",
@@ -51,13 +50,12 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
 			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...), func(ctx context.Context, p playground) error {
-				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL(binaryCollations))
+				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
 			})
 		},
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
 	cmd.Flags().IntVar(&servers, "servers", 1, "number of TiDB servers; the sessions of the prompt take turns on them")
-	cmd.Flags().BoolVar(&binaryCollations, "binary-collations", false, binaryCollationsHelp)
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
 	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+node.ExtraOptimizations())
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())

@@ -95,7 +95,7 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 			}
 			counters[width+i].add(joined, plan.GetSketchSize())
 		}
-		if sampler.offer(columns); sampler.bytes >= responseBytes {
+		if sampler.offer(columns); sampler.bytes >= MaxResponseBytes {
 			c.stop()
 		}
 	})
@@ -135,7 +135,7 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 			}
 			size += samplers[i].bytes
 		}
-		if size >= responseBytes {
+		if size >= MaxResponseBytes {
 			c.stop()
 		}
 	})

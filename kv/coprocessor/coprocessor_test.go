@@ -278,13 +278,34 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 		assert.NotZero(t, w.most, name)
 		assert.Less(t, w.most, before+3*executorBytes, name)
 	}
-	for pageRows, limit := range map[uint64]int{0: responseBytes, 1 << 20: pageBytes} {
-		req := selecting(t, 3, scanStep(true))
-		req.PageRows = pageRows
-		got, sizes := pages(t, snap, req, 3)
-		assert.Len(t, got, rows)
-		assert.Less(t, slices.Max(sizes), limit+2*rowBytes, "the largest response, with pages of %d rows", pageRows)
-	}
+	req := selecting(t, 3, scanStep(true))
+	req.PageRows = 1 << 20
+	got, sizes := pages(t, snap, req, 3)
+	assert.Len(t, got, rows)
+	assert.Less(t, slices.Max(sizes), pageBytes+2*rowBytes, "the largest page")
+}
+
+// costlyCount counts the rows that pass a condition, which takes the given work for each of them.
+func costlyCount(t *testing.T, rows, work int) (engine.Snapshot, Request) {
+	const isNull, rowBytes = 3116, 1 << 20
+	conditions := slices.Repeat([]*tipb.Expr{function(greater, &tipb.Expr{
+		Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(2)},
+	}, -1)}, work/(rowBytes/16))
+	selection := &tipb.Executor{Tp: tipb.ExecType_TypeSelection, Selection: &tipb.Selection{Conditions: conditions}}
+	req := selecting(t, 1, scanStep(false), selection, grouped(tipb.ExprType_Count, column(0)))
+	return snapshotOf(t, sequence(rows, rowBytes)), req
+}
+
+func TestPageEndsByTheWorkDone(t *testing.T) {
+	snap, req := costlyCount(t, 9, pageWork/2)
+	req.PageRows = 1000
+	counts, _ := pages(t, snap, req, 1)
+	assert.Equal(t, [][]int64{{3}, {3}, {3}}, counts)
+}
+
+func TestTooMuchWorkWithoutPagesIsRefused(t *testing.T) {
+	_, err := Run(costlyCount(t, 4, maxWork/2))
+	assert.ErrorIs(t, err, ErrTooLarge)
 }
 
 func TestOnlyALockThatTheScanReachesBlocksIt(t *testing.T) {
@@ -323,7 +344,7 @@ func TestLockBlocksAScanInAnyRowOfAnyRange(t *testing.T) {
 func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 	snap := snapshotOf(t, []record{{1, 0, []byte("a")}, {2, 0, []byte("B")}, {3, 0, []byte("a")}})
 	caseless := column(2)
-	caseless.FieldType.Collate = -45
+	caseless.FieldType.Collate = -2048
 	rows, _ := pages(t, snap, selecting(t, 1, scanStep(false), grouped(tipb.ExprType_Max, caseless)), 1)
 	assert.Len(t, rows, 2, "MAX")
 	rows, _ = pages(t, snap, selecting(t, 1, scanStep(false), largest(1, caseless)), 1)

@@ -23,8 +23,8 @@
 //  1. A response is right, or it is an error. An error names what we don't implement; BlacklistSQL keeps TiDB from sending it.
 //  2. A result is partial. TiDB merges the groups, sorts the top rows and applies the limit again, because a table has many
 //     regions. So an executor may always do less: return a group in several parts, or more rows than the limit. It does so when
-//     its memory is full, and when it doesn't know the order of a collation.
-//  3. Memory doesn't grow with the table. The cursor, each executor and the response have a bound in bytes.
+//     its memory is full, and when it doesn't know the order of a type.
+//  3. Neither memory nor time grows with the table. Each executor has a bound in bytes, and a response in bytes and in work.
 //  4. A response that ends early accounts for exactly the keys on one side of Result.Rest.
 //  5. No plan, key or row makes it panic.
 //

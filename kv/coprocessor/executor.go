@@ -18,24 +18,27 @@ type executor interface {
 
 // scan returns the rows of a table or the entries of an index.
 type scan struct {
-	cursor *cursor
-	decode func(key, value []byte) (table.Row, error)
+	cursor    *cursor
+	decode    func(key, value []byte) (table.Row, error)
+	env       *expr.Env
+	workLimit int // for env.Work
 }
 
-func newScan(c *cursor, step *tipb.Executor) (*stage, error) {
+// newScan completes s for a step of a plan.
+func newScan(s *scan, step *tipb.Executor) (*stage, error) {
 	switch step.GetTp() {
 	case tipb.ExecType_TypeTableScan:
 		plan := step.GetTblScan()
 		columns, err := columnsOf(plan.GetColumns())
-		c.descending = plan.GetDesc()
 		decoder := &table.RowDecoder{Columns: columns, PrimaryKey: plan.GetPrimaryColumnIds()}
-		return &stage{executor: &scan{c, decoder.Decode}, width: len(columns)}, err
+		s.decode, s.cursor.descending = decoder.Decode, plan.GetDesc()
+		return &stage{executor: s, width: len(columns)}, err
 	case tipb.ExecType_TypeIndexScan:
 		plan := step.GetIdxScan()
 		columns, err := columnsOf(plan.GetColumns())
-		c.descending = plan.GetDesc()
 		decoder := &table.IndexDecoder{Columns: columns}
-		return &stage{executor: &scan{c, decoder.Decode}, width: len(columns)}, err
+		s.decode, s.cursor.descending = decoder.Decode, plan.GetDesc()
+		return &stage{executor: s, width: len(columns)}, err
 	}
 	return nil, fmt.Errorf("%w plans that begin with the executor %v", expr.ErrUnsupported, step.GetTp())
 }
@@ -46,6 +49,9 @@ func (s *scan) next() (table.Row, bool, error) {
 		return nil, false, err
 	}
 	row, err := s.decode(pair.Key, pair.Value)
+	if s.env.Work += 1 + len(row); s.env.Work >= s.workLimit {
+		s.cursor.stop()
+	}
 	return row, err == nil, err
 }
 

@@ -4,6 +4,7 @@ package coprocessor
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -25,13 +26,21 @@ const (
 )
 
 const (
-	// pageBytes is the size at which a response ends if the client accepts pages.
-	pageBytes = 4 << 20
-	// responseBytes is the same without pages. What the executors hold at that moment comes on top.
-	responseBytes = 24 << 20
+	// pageBytes and pageWork end a response if the client accepts pages. Work is counted as in
+	// expr.Env, and this much takes about a second.
+	pageBytes, pageWork = 4 << 20, 1 << 25
+	// MaxResponseBytes is the size at which a request without pages fails. It is above the usual
+	// size of a region.
+	MaxResponseBytes = 256 << 20
+	// maxWork is the same for work. TiDB would give up after a minute, and then ask again.
+	maxWork = 16 * pageWork
 	// executorBytes is the size of groups or sorted rows at which an executor passes them on.
 	executorBytes = 4 << 20
 )
+
+// ErrTooLarge refuses a request that accepts no pages, and needs more than one response may take.
+var ErrTooLarge = errors.New("the result of a region takes too much memory or work for one response: " +
+	"turn tidb_enable_paging on and use no LIMIT below its size, or split the table")
 
 // Request is a computation over the pairs that a read sees in some ranges.
 type Request struct {
@@ -39,7 +48,7 @@ type Request struct {
 	Plan     []byte
 	Ranges   []region.Range // ranges of user keys; read from first to last, or from last to first by a descending scan
 	Read     txn.Read
-	PageRows uint64 // Select ends after about this many rows of its result; 0 for no limit
+	PageRows uint64 // Select ends after about this many rows of its result; 0 for no pages
 
 	Elapsed func() time.Duration // the time since the request began, for EXPLAIN ANALYZE; may be nil
 }
@@ -48,18 +57,18 @@ type Request struct {
 type Result struct {
 	Data []byte
 
-	// Rest is nil if Data is complete. Otherwise the page or the response was full, and the keys from Rest on were not read. With
+	// Rest is nil if Data is complete. Otherwise the page was full, and the keys from Rest on were not read. With
 	// Descending, those are the keys before Rest.
 	Rest       []byte
 	Descending bool
 }
 
 // Run computes a request. An error of SQL, such as an overflow, is a part of the result.
-// Errors: txn.KeyIsLockedError for the first lock in the way; expr.ErrUnsupported, expr.ErrInvalid, table.ErrMalformed; any error
-// from the snapshot.
+// Errors: txn.KeyIsLockedError for the first lock in the way; ErrTooLarge, expr.ErrUnsupported, expr.ErrInvalid,
+// table.ErrMalformed; any error from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
-	if !ascend(req.Ranges) {
-		req.PageRows = 0 // one key couldn't say what is done
+	if !ascend(req.Ranges) || req.Kind != Select {
+		req.PageRows = 0 // one key couldn't say what is done, or TiDB wouldn't ask for the rest
 	}
 	c := newCursor(snap, req)
 	defer c.close() // an error before the last pair that was read has come from next
@@ -75,8 +84,8 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 	default:
 		err = fmt.Errorf("%w requests of type %d", expr.ErrUnsupported, req.Kind)
 	}
-	if err == nil && c.rest != nil && !ascend(req.Ranges) {
-		err = fmt.Errorf("%w a result this large for ranges that don't ascend", expr.ErrUnsupported)
+	if err == nil && c.rest != nil && req.PageRows == 0 {
+		err = ErrTooLarge
 	}
 	if err != nil {
 		return Result{}, err
@@ -108,11 +117,11 @@ func decodePlan(data []byte, plan proto.Message) error {
 }
 
 // BlacklistSQL returns the statements, one on each line, that make TiDB evaluate all that we don't. They replace what an earlier
-// call has inserted. For binaryCollations see expr.Blacklist.
-func BlacklistSQL(binaryCollations bool) string {
+// call has inserted.
+func BlacklistSQL() string {
 	const reason = "TinyKV does not evaluate it"
 	var rows []string
-	for _, name := range expr.Blacklist(binaryCollations) {
+	for _, name := range expr.Blacklist() {
 		// Only for the store type tikv: a function that no kind of store evaluates can't select the range of an index either.
 		rows = append(rows, fmt.Sprintf("('%s', 'tikv', '%s')", name, reason))
 	}

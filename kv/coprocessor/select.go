@@ -5,6 +5,7 @@ package coprocessor
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,16 @@ import (
 // maxExecutors bounds the chain, and with it the memory of a request. TiDB's plans have at most five.
 const maxExecutors = 16
 
+// maxOverrun bounds the bytes that follow when a response is full: the rest of a row, and what the
+// executors hold.
+const maxOverrun = 48 << 20
+
+// responseLimits say when a response is full.
+type responseLimits struct {
+	rows        uint64
+	bytes, work int
+}
+
 func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	var plan tipb.DAGRequest
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -30,11 +41,15 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 		return nil, err
 	}
 	env := &expr.Env{Flags: plan.Flags, Zone: zone}
-	chain, err := build(c, env, plan.Executors)
+	limits := responseLimits{rows: req.PageRows, bytes: pageBytes, work: pageWork}
+	if req.PageRows == 0 {
+		limits = responseLimits{rows: math.MaxUint64, bytes: MaxResponseBytes, work: maxWork}
+	}
+	chain, err := build(c, env, plan.Executors, limits.work)
 	if err != nil {
 		return nil, err
 	}
-	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, req.PageRows)
+	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, limits)
 	if failure := (*expr.Error)(nil); errors.As(err, &failure) {
 		c.rest = nil
 		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
@@ -54,7 +69,7 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 
 // pull returns some columns of all rows of top, encoded. When the response is full it stops the cursor, not itself: the executors
 // may hold rows of keys that the cursor has passed, and those belong to this response.
-func pull(top *stage, columns []uint32, c *cursor, pageRows uint64) (data []byte, err error) {
+func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data []byte, err error) {
 	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
 		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
 	}
@@ -64,11 +79,11 @@ func pull(top *stage, columns []uint32, c *cursor, pageRows uint64) (data []byte
 			return data, err
 		}
 		for _, i := range columns {
-			if data = row[i].Append(data); len(data) > 2*responseBytes {
+			if data = row[i].Append(data); len(data) > limits.bytes+maxOverrun {
 				return nil, fmt.Errorf("%w rows this large: select fewer columns", expr.ErrUnsupported)
 			}
 		}
-		if len(data) >= responseBytes || pageRows > 0 && (top.rows >= pageRows || len(data) >= pageBytes) {
+		if len(data) >= limits.bytes || top.rows >= limits.rows {
 			c.stop()
 		}
 	}
@@ -89,12 +104,13 @@ func (s *stage) next() (table.Row, bool, error) {
 	return row, ok, err
 }
 
-// build returns a stage for each step of a plan.
-func build(c *cursor, env *expr.Env, steps []*tipb.Executor) ([]*stage, error) {
+// build returns a stage for each step of a plan. The scan stops the cursor when all stages together
+// have done the given work.
+func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage, error) {
 	if len(steps) == 0 || len(steps) > maxExecutors {
 		return nil, fmt.Errorf("%w: it has %d executors", expr.ErrInvalid, len(steps))
 	}
-	top, err := newScan(c, steps[0])
+	top, err := newScan(&scan{cursor: c, env: env, workLimit: work}, steps[0])
 	chain := []*stage{top}
 	for i, step := range steps[1:] {
 		if err != nil {

@@ -5,16 +5,13 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"tinykv/kv/coprocessor"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
 	"tinykv/kv/txn"
-	"tinykv/kv/txn/mvcc"
 	coprocessorpb "tinykv/proto/coprocessor"
-	"tinykv/proto/kvrpcpb"
 )
 
 // Coprocessor runs a part of a SQL query on one region.
@@ -36,8 +33,6 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	resp := &coprocessorpb.Response{Data: result.Data}
 	switch {
 	case err != nil || result.Rest == nil:
-	case task.PageRows == 0 || task.Kind != coprocessor.Select:
-		err = s.splitForResponse(ctx, req.GetContext(), result.Rest)
 	case result.Descending:
 		resp.Range = &coprocessorpb.KeyRange{Start: result.Rest, End: task.Ranges[len(task.Ranges)-1].End}
 	default:
@@ -63,22 +58,4 @@ func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coproces
 		}
 	}
 	return nil
-}
-
-// splitForResponse handles a response that is full at key, for a client that accepts no pages. That client wants one response for
-// each region, so the region splits there. The error makes the client ask each part.
-func (s *Server) splitForResponse(ctx context.Context, rc *kvrpcpb.Context, key []byte) error {
-	splitter, ok := s.storage.(Splitter)
-	if !ok {
-		return errors.New("the result is too large for one response, and the region of a standalone store can't split: " +
-			"set tidb_enable_paging, or use a cluster")
-	}
-	parts, err := splitter.SplitRegion(ctx, leaderOnly(rc), [][]byte{mvcc.NewKey(key)})
-	if err == nil {
-		return &region.EpochNotMatchError{Current: parts}
-	}
-	if regionError(err, nil) == nil && toStatus(err) == nil { // the request only reads, so the client may always repeat it
-		return &region.BusyError{Reason: "the result is too large for one response, and the region has yet to split: " + err.Error()}
-	}
-	return err
 }

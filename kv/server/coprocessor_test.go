@@ -3,16 +3,15 @@
 package server
 
 import (
-	"context"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"tinykv/kv/coprocessor"
 	"tinykv/kv/engine"
-	"tinykv/kv/region"
 	"tinykv/kv/txn/mvcc"
 	coprocessorpb "tinykv/proto/coprocessor"
 	"tinykv/proto/kvrpcpb"
@@ -89,31 +88,12 @@ func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
 	assert.Nil(t, resp.RegionError)
 }
 
-// splitRecorder notes where its region was to be split.
-type splitRecorder struct {
-	engineStorage
-	keys chan []byte
-}
-
-func (s splitRecorder) SplitRegion(_ context.Context, _ *kvrpcpb.Context, keys [][]byte) ([]region.Region, error) {
-	s.keys <- keys[0]
-	return []region.Region{{ID: 1}, {ID: 2}}, nil
-}
-
-func TestCoprocessorSplitsARegionWhoseResultIsTooLargeWithoutPages(t *testing.T) {
+func TestCoprocessorReturnsALargeResultAtOnceWithoutPages(t *testing.T) {
 	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...) // a string with its length
-	req, storage := scanOfRows(t, mebibyte, false), splitRecorder{storageWithRows(t), make(chan []byte, 1)}
-	srv := newTestServer(t, storage, Options{})
-	resp, err := srv.kv.Coprocessor(srv.ctx(), req)
+	req, srv := scanOfRows(t, mebibyte, false), newTestServer(t, storageWithRows(t), Options{})
+	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1)
+	resp, err := srv.kv.Coprocessor(srv.ctx(), req, grpc.MaxCallRecvMsgSize(maxSendSize))
 	require.NoError(t, err)
-	require.Len(t, resp.RegionError.GetEpochNotMatch().GetCurrentRegions(), 2)
-	assert.Empty(t, resp.Data)
-	assert.Equal(t, []byte(mvcc.NewKey(rowKey(24))), <-storage.keys)
-
-	assert.Contains(t, newTestServer(t, storage.engineStorage, Options{}).coprocess(req).OtherError, "tidb_enable_paging", "standalone")
-
-	req.Ranges[0].End = rowKey(24)
-	resp, err = srv.kv.Coprocessor(srv.ctx(), req)
-	require.NoError(t, err)
-	assert.Greater(t, len(resp.Data), 24<<20, "the first part fits")
+	assert.Greater(t, len(resp.Data), maxMessageSize)
+	assert.Nil(t, resp.Range)
 }

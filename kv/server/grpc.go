@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"tinykv/kv/coprocessor"
 	"tinykv/kv/server/codec"
 )
 
@@ -17,6 +18,9 @@ const (
 	maxMessageSize = 64 << 20
 	// maxResponseBytes bounds a response, so that it fits into a frame that has others already.
 	maxResponseBytes = maxMessageSize - 2*frameBytes
+	// maxSendSize is for the coprocessor, which bounds its responses itself. A query without pages
+	// gets all rows of a region at once.
+	maxSendSize = 2 * coprocessor.MaxResponseBytes
 	// connectionStreams bounds the calls of one connection whose responses the client has not received yet. It is TiKV's default.
 	connectionStreams = 1024
 	// callWorkers is the number of goroutines that are reused for unary calls, and for the requests of each stream.
@@ -38,7 +42,7 @@ func (s *Server) GRPCOptions() []grpc.ServerOption {
 		grpc.UnaryInterceptor(s.interceptUnary),
 		grpc.StatsHandler(connectionStats{}),
 		grpc.MaxRecvMsgSize(maxMessageSize),
-		grpc.MaxSendMsgSize(maxMessageSize),
+		grpc.MaxSendMsgSize(maxSendSize),
 		grpc.MaxConcurrentStreams(connectionStreams),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.InitialWindowSize(1 << 20),

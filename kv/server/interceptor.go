@@ -44,7 +44,8 @@ func (s *Server) serve(ctx context.Context, method string, req any, h handler) (
 	if err == nil && held.held() {
 		size = proto.Size(answer.(proto.Message))
 	}
-	if size > maxResponseBytes { // the pairs are within their limit, but millions of tiny ones take more space in a message
+	// The pairs are within their limit, but millions of tiny ones take more space in a message.
+	if size > maxResponseBytes && method != "Coprocessor" {
 		err = fmt.Errorf("%w: a response of %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
 	}
 	if err != nil {

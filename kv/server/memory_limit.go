@@ -30,6 +30,7 @@ const (
 	// smallBytes is the size up to which a response needs no slot.
 	smallBytes = 64 << 10
 	// responseSlots bounds the large responses of the process: 256 MiB if all have the largest size.
+	// Only a query of TiDB that accepts no pages can have more: see coprocessor.MaxResponseBytes.
 	responseSlots = 8
 	// connectionSlots is the share of one connection, so that a client that doesn't receive its responses leaves slots to others.
 	connectionSlots = 2

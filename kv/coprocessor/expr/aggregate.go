@@ -33,6 +33,10 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 		return a, notEvaluated(fmt.Sprintf("the aggregate function number %d", a.kind))
 	case !f.evaluated:
 		return a, notEvaluated("the aggregate function " + f.name)
+	case a.kind == tipb.ExprType_Count && !node.GetHasDistinct() && len(node.GetChildren()) > 1:
+		args, err := env.CompileAll(node.GetChildren(), width)
+		a.arg = Expr{env: env, Eval: nullIfAnyIs(args)}
+		return a, err
 	case node.GetHasDistinct() || len(node.GetChildren()) != 1:
 		return a, fmt.Errorf("%w %s with DISTINCT or with %d arguments", ErrUnsupported, f.name, len(node.GetChildren()))
 	}
@@ -46,6 +50,19 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 		a.arg = arg.as(reals)
 	}
 	return a, err
+}
+
+// nullIfAnyIs is the argument of COUNT(a, b), which counts the rows in which neither is NULL. TiDB
+// makes it from COUNT(DISTINCT a, b) if a is a unique key.
+func nullIfAnyIs(args []Expr) evaluator {
+	return func(row table.Row) (datum, error) {
+		for i := range args {
+			if d, err := args[i].Eval(row); err != nil || d.Kind == table.Null {
+				return null, err
+			}
+		}
+		return boolean(true), nil
+	}
 }
 
 // Argument returns the function's argument for a row. Errors come from Expr.Eval.

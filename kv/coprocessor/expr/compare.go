@@ -5,17 +5,17 @@ package expr
 import (
 	"bytes"
 	"cmp"
-	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"tinykv/kv/coprocessor/table"
 )
 
-// compare orders two values of one type. NULL is the smallest. The collation must be binary.
-func compare(a, b datum, collation table.Collation) int {
+// compare orders two values of one type. NULL is the smallest. Strings must be sort keys.
+func compare(a, b datum) int {
 	switch {
 	case a.Kind == table.Int && b.Kind == table.Uint:
-		return -compare(b, a, collation)
+		return -compare(b, a)
 	case a.Kind == table.Uint && b.Kind == table.Int && b.Int() < 0:
 		return 1
 	case a.Kind == table.Uint && (b.Kind == table.Uint || b.Kind == table.Int):
@@ -28,8 +28,6 @@ func compare(a, b datum, collation table.Collation) int {
 		return cmp.Compare(a.Float(), b.Float())
 	case a.Kind == table.Decimal:
 		return a.Decimal.Cmp(b.Decimal)
-	case collation.Pads():
-		return bytes.Compare(bytes.TrimRight(a.Bytes, " "), bytes.TrimRight(b.Bytes, " "))
 	}
 	return bytes.Compare(a.Bytes, b.Bytes)
 }
@@ -40,41 +38,67 @@ func (e *Expr) Ordered() bool {
 	case table.TypeEnum, table.TypeSet, table.TypeJSON, table.TypeVector: // an ENUM sorts by number, but its MIN is by name
 		return false
 	}
-	return e.typ.Kind() != table.String || e.typ.Collation.Binary()
+	return e.typ.Kind() != table.String || e.typ.Collation.Known()
 }
 
 // Compare orders two values of e, which must be Ordered. NULL is the smallest.
-func (e *Expr) Compare(a, b table.Datum) int { return compare(e.local(a), e.local(b), e.typ.Collation) }
+func (e *Expr) Compare(a, b table.Datum) int {
+	if collation := e.typ.Collation; a.Kind == table.String && b.Kind == table.String && collation.Known() {
+		e.env.Work += (len(a.Bytes) + len(b.Bytes)) / bytesPerStep
+		return bytes.Compare(collation.SortKey(a.Bytes), collation.SortKey(b.Bytes))
+	}
+	return compare(e.local(a), e.local(b))
+}
 
 // comparison makes an operator that is true if the first argument is less than, equal to or greater than the second, as chosen.
 func comparison(less, equal, greater bool) func(*call) evaluator {
 	outcomes := [...]datum{boolean(less), boolean(equal), boolean(greater)}
-	return binary(func(c *call, a, b datum) (datum, error) { return outcomes[compare(a, b, c.typ.Collation)+1], nil })
+	return binary(func(_ *call, a, b datum) (datum, error) { return outcomes[compare(a, b)+1], nil })
 }
 
 // nullSafeEqual is a <=> b, for which NULL is a value like any other.
 func nullSafeEqual(c *call) evaluator {
 	return func(row table.Row) (datum, error) {
 		a, b, err := c.both(row)
-		return boolean(compare(a, b, c.typ.Collation) == 0), err
+		return boolean(compare(a, b) == 0), err
 	}
 }
 
-// in is a IN (b, c, …), which means a = b OR a = c OR ….
+// in is a IN (b, c, …), which means a = b OR a = c OR …. The list may have thousands of constants,
+// so it sorts them once, and searches among them.
 func in(c *call) evaluator {
+	var constants []datum
+	var others []Expr
+	for _, arg := range c.args[1:] {
+		if arg.constant {
+			if d, err := arg.Eval(nil); err == nil {
+				constants = append(constants, d)
+				continue
+			}
+		}
+		others = append(others, arg)
+	}
+	slices.SortFunc(constants, compare)
+	notFound := boolean(false)
+	if len(constants) > 0 && constants[0].Kind == table.Null {
+		notFound = null
+	}
 	return func(row table.Row) (datum, error) {
 		a, err := c.args[0].Eval(row)
 		if err != nil || a.Kind == table.Null {
 			return null, err
 		}
-		result := boolean(false)
-		for i := 1; i < len(c.args); i++ {
-			switch b, err := c.args[i].Eval(row); {
+		if _, found := slices.BinarySearchFunc(constants, a, compare); found {
+			return boolean(true), nil
+		}
+		result := notFound
+		for i := range others {
+			switch b, err := others[i].Eval(row); {
 			case err != nil:
 				return null, err
 			case b.Kind == table.Null:
 				result = null
-			case compare(a, b, c.typ.Collation) == 0:
+			case compare(a, b) == 0:
 				return boolean(true), nil
 			}
 		}
@@ -129,10 +153,6 @@ func isNull(c *call) evaluator {
 func like(c *call) evaluator {
 	escape := c.args[2].as(integers)
 	c.args = []Expr{c.args[0].as(texts), c.args[1].as(texts)}
-	next := utf8.DecodeRune
-	if c.typ.Collation == table.Bytewise {
-		next = func(b []byte) (rune, int) { return rune(b[0]), 1 }
-	}
 	return func(row table.Row) (datum, error) {
 		s, pattern, err := c.both(row)
 		if err != nil || s.Kind == table.Null || pattern.Kind == table.Null {
@@ -142,17 +162,22 @@ func like(c *call) evaluator {
 		if err != nil || e.Kind == table.Null {
 			return null, err
 		}
-		return boolean(match(s.Bytes, pattern.Bytes, rune(byte(e.Bits)), next)), nil
+		return boolean(c.match(s.Bytes, pattern.Bytes, rune(byte(e.Bits)))), nil
 	}
 }
 
-// match reports whether s matches a pattern, in which _ is any character and % any characters. next reads one character.
+// match reports whether s matches a pattern, in which _ is any character and % any characters.
 //
 // After a mismatch only the last % has to take one more character, so the time is at most the product of the lengths.
-func match(s, pattern []byte, escape rune, next func([]byte) (rune, int)) bool {
+func (c *call) match(s, pattern []byte, escape rune) bool {
+	next := utf8.DecodeRune
+	if c.typ.Collation == table.Bytewise {
+		next = func(b []byte) (rune, int) { return rune(b[0]), 1 }
+	}
 	i, j := 0, 0            // in s and in the pattern
 	retryI, retryJ := 0, -1 // after the last %
 	for i < len(s) || j < len(pattern) {
+		c.env.Work++
 		if j < len(pattern) {
 			want, n := next(pattern[j:])
 			j += n
@@ -166,7 +191,7 @@ func match(s, pattern []byte, escape rune, next func([]byte) (rune, int)) bool {
 				continue
 			}
 			if i < len(s) {
-				if got, n := next(s[i:]); got == want || want == '_' && !literal {
+				if got, n := next(s[i:]); want == '_' && !literal || c.typ.Collation.SameCharacter(want, got) {
 					i += n
 					continue
 				}
@@ -180,14 +205,4 @@ func match(s, pattern []byte, escape rune, next func([]byte) (rune, int)) bool {
 		i, j = retryI, retryJ
 	}
 	return true
-}
-
-// collationNames has TiDB's collations that are not binary.
-var collationNames = map[table.Collation]string{
-	-33: "utf8_general_ci", -45: "utf8mb4_general_ci", -192: "utf8_unicode_ci", -224: "utf8mb4_unicode_ci",
-	-255: "utf8mb4_0900_ai_ci", -28: "gbk_chinese_ci", -87: "gbk_bin",
-}
-
-func collationName(c table.Collation) string {
-	return "the collation " + cmp.Or(collationNames[c], fmt.Sprint(-c))
 }

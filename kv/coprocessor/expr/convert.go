@@ -33,15 +33,31 @@ func (e Expr) as(c class) Expr {
 	if c == anything {
 		return e
 	}
-	converted := e
-	converted.Eval = func(row table.Row) (datum, error) {
-		d, err := e.Eval(row)
-		if err != nil || d.Kind == table.Null {
-			return null, err
+	return e.then(func(d datum) (datum, error) { return e.convert(d, c) })
+}
+
+// sortKeys returns e, whose values are strings, with their sort keys instead.
+func (e Expr) sortKeys(collation table.Collation) Expr {
+	return e.then(func(d datum) (datum, error) { return table.NewString(collation.SortKey(d.Bytes)), nil })
+}
+
+// then returns e with f applied to its values other than NULL. For a constant, f runs only once.
+func (e Expr) then(f func(datum) (datum, error)) Expr {
+	result := e
+	var d datum
+	var err error
+	var known bool
+	result.Eval = func(row table.Row) (datum, error) {
+		e.env.Work++
+		if !known {
+			if d, err = e.Eval(row); err == nil && d.Kind != table.Null {
+				d, err = f(d)
+			}
+			known = e.constant
 		}
-		return e.convert(d, c)
+		return d, err
 	}
-	return converted
+	return result
 }
 
 // convert converts a value of e that is not NULL.
@@ -50,6 +66,13 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 	switch {
 	case c == decimals && d.Kind == table.Decimal, c == texts && d.Kind == table.String:
 		return d, nil
+	case d.Kind == table.String && e.isBinaryLiteral():
+		number, err := e.env.literalNumber(d.Bytes)
+		if err != nil {
+			return null, err
+		}
+		unsigned := Expr{env: e.env, typ: table.Type{Code: table.TypeLongLong, Unsigned: true}}
+		return unsigned.convert(number, c)
 	case c == integers && isInteger:
 		if d.Kind = table.Int; e.typ.Unsigned { // the type decides, not the encoding
 			d.Kind = table.Uint
@@ -78,6 +101,23 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		return table.NewString(b), nil
 	}
 	return null, fmt.Errorf("%w: a value of type %d is an argument of a function for another type", ErrInvalid, e.typ.Code)
+}
+
+// isBinaryLiteral reports whether e is like 0x41 or b'101': a string that is also a number. TiDB
+// sends it as a string, and only its type differs: other strings don't say how many decimals they
+// have.
+func (e *Expr) isBinaryLiteral() bool {
+	return e.constant && e.typ.Code == table.TypeVarString && e.field.GetDecimal() == 0 &&
+		(e.typ.Collation == table.Bytewise || e.typ.Collation == -table.Bytewise)
+}
+
+// literalNumber returns the number of a binary literal, or the largest one if it has too many bytes.
+func (env *Env) literalNumber(b []byte) (datum, error) {
+	if b = bytes.TrimLeft(b, "\x00"); len(b) > 8 {
+		message := fmt.Sprintf("Truncated incorrect BINARY value: '0x%.64x'", b)
+		return table.NewUint(math.MaxUint64), env.truncated(&Error{codeTruncatedValue, message})
+	}
+	return table.NewUint(bigEndian(b)), nil
 }
 
 // local returns a value of e, in the session's zone if it is a TIMESTAMP.

@@ -18,6 +18,6 @@
 //
 // # What it leaves out
 //
-// Functions of strings, dates, JSON and vectors; most casts; collations that need tables of weights. The division of decimals:
+// Functions of strings, dates, JSON and vectors; most casts. The division of decimals:
 // TiDB rounds each region's partial SUM(a/b), so the result would depend on where the regions end.
 package expr

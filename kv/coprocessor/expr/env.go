@@ -23,6 +23,9 @@ const (
 	codeOutOfRange     = 1690
 )
 
+// bytesPerStep is explained at Env.Work.
+const bytesPerStep = 16
+
 // maxWarnings bounds the warnings of a request. Further ones are dropped.
 const maxWarnings = 1024
 
@@ -56,6 +59,10 @@ type Env struct {
 	Flags    uint64         // the statement's flags
 	Zone     *time.Location // the session's time zone
 	Warnings []*Error       // so far
+
+	// Work counts the steps so far. A step is reading a column or an argument, a further
+	// bytesPerStep of a string, or a character that LIKE looks at.
+	Work int
 }
 
 // report makes e a warning if the statement has the flag, and otherwise returns it. A strict UPDATE fails where a SELECT warns.

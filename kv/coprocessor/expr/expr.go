@@ -21,9 +21,10 @@ type Expr struct {
 	// Eval returns the value for a row. Errors: *Error; ErrInvalid.
 	Eval func(table.Row) (table.Datum, error)
 
-	typ   table.Type
-	field *tipb.FieldType
-	env   *Env
+	typ      table.Type
+	field    *tipb.FieldType
+	env      *Env
+	constant bool // Eval ignores the row
 }
 
 // Compile compiles an expression for rows of width columns. Errors: ErrUnsupported, ErrInvalid, table.ErrMalformed.
@@ -32,10 +33,11 @@ func (env *Env) Compile(node *tipb.Expr, width int) (Expr, error) {
 	var err error
 	switch node.GetTp() {
 	case tipb.ExprType_ColumnRef:
-		e.Eval, err = column(node.GetVal(), width)
+		e.Eval, err = env.column(node.GetVal(), width)
 	case tipb.ExprType_ScalarFunc:
 		e.Eval, err = e.function(node, width)
 	default:
+		e.constant = true
 		e.Eval, err = constant(node)
 	}
 	return e, err
@@ -72,12 +74,16 @@ func (env *Env) typed(node *tipb.Expr) Expr {
 	}}
 }
 
-func column(encoded []byte, width int) (evaluator, error) {
+func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 	position, _, err := table.DecodeBody(table.FlagInt, encoded)
 	if err != nil || position.Bits >= uint64(width) {
 		return nil, fmt.Errorf("%w: column %d of %d", ErrInvalid, position.Int(), width)
 	}
-	return func(row table.Row) (datum, error) { return row[position.Bits], nil }, nil
+	return func(row table.Row) (datum, error) {
+		d := row[position.Bits]
+		env.Work += 1 + len(d.Bytes)/bytesPerStep
+		return d, nil
+	}, nil
 }
 
 var constantFlags = map[tipb.ExprType]table.Flag{
@@ -120,11 +126,14 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	if len(args) != s.arity && (s.arity != variadic || len(args) == 0) {
 		return nil, fmt.Errorf("%w: %s with %d arguments", ErrInvalid, s.name, len(args))
 	}
-	if s.collates && !e.typ.Collation.Binary() {
-		return nil, notEvaluated(fmt.Sprintf("%s in %s", nameOf(s.number), collationName(e.typ.Collation)))
+	if s.collates && !e.typ.Collation.Known() {
+		return nil, fmt.Errorf("%w the collation with the id %d", ErrUnsupported, -e.typ.Collation)
 	}
 	for i := range args {
 		args[i] = args[i].as(s.args)
+		if s.collates && s.args == texts { // comparisons; LIKE needs the characters
+			args[i] = args[i].sortKeys(e.typ.Collation)
+		}
 	}
 	return s.build(&call{e, args}), nil
 }

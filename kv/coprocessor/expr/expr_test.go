@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/cockroachdb/apd/v3"
 	"github.com/stretchr/testify/assert"
@@ -183,6 +182,7 @@ func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
 
 func TestLikeAgreesWithARegularExpression(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
+	like := &call{Expr: Expr{env: &Env{}}}
 	tokens := [][2]string{{"a", "a"}, {"é", "é"}, {"%", ".*"}, {"_", "."}, {`\%`, "%"}, {`\\`, `\\`}, {`\a`, "a"}}
 	for range 1000 {
 		var pattern, model string
@@ -196,13 +196,13 @@ func TestLikeAgreesWithARegularExpression(t *testing.T) {
 			for range random.IntN(6) {
 				s += []string{"a", "a", "é", "%", `\`}[random.IntN(5)]
 			}
-			require.Equal(t, want.MatchString(s), match([]byte(s), []byte(pattern), '\\', utf8.DecodeRune), "%q LIKE %q", s, pattern)
+			require.Equal(t, want.MatchString(s), like.match([]byte(s), []byte(pattern), '\\'), "%q LIKE %q", s, pattern)
 		}
 	}
 }
 
 func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
-	caseless, blacklist := &tipb.FieldType{Collate: -45}, Blacklist(false)
+	caseless, blacklist := &tipb.FieldType{Collate: -45}, Blacklist()
 	for _, s := range signatures {
 		args := slices.Repeat([]value{none}, max(s.arity, 1))
 		_, err := evaluate(&Env{}, s.number, caseless, args...)
@@ -216,9 +216,90 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 		assert.ErrorContains(t, err, " "+name)
 		assert.Contains(t, blacklist, name)
 	}
-	_, err := evaluate(&Env{}, numberOf("EQString"), caseless, none, none)
-	assert.ErrorContains(t, err, "utf8mb4_general_ci")
-	assert.NotContains(t, Blacklist(true), "eq.eqstring")
+	_, err := evaluate(&Env{}, numberOf("EQString"), &tipb.FieldType{Collate: -2048}, none, none)
+	assert.ErrorContains(t, err, "collation with the id 2048")
+}
+
+func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {
+	const bin, general, unicode, caseless0900, gbkBin, gbkChinese = -46, -45, -224, -255, -87, -28
+	for _, c := range []struct {
+		function  string
+		collation int32
+		a, b      string
+		want      bool
+	}{
+		{"EQString", bin, "a", "A", false},
+		{"EQString", general, "é ", "E", true},
+		{"EQString", general, "ß", "s", true},
+		{"EQString", general, "😀", "😁", true},
+		{"EQString", unicode, "ß", "SS ", true},
+		{"EQString", unicode, "a\x00b", "ab", true},
+		{"EQString", caseless0900, "a ", "a", false},
+		{"LTString", caseless0900, "😀", "😁", true},
+		{"LTString", gbkBin, "啊", "一", true},
+		{"LTString", gbkChinese, "a", "B", true},
+		{"InString", general, "a", "A", true},
+		{"LikeSig", general, "Été", "e_E%", true},
+		{"LikeSig", unicode, "ß", "ss", false},
+		{"LikeSig", unicode, "😀", "😁", false},
+		{"LikeSig", gbkBin, "a", "A", false},
+	} {
+		args := []value{str(c.a), str(c.b)}
+		if c.function == "LikeSig" {
+			args = append(args, signed('\\'))
+		}
+		got, err := evaluate(&Env{}, numberOf(c.function), &tipb.FieldType{Collate: c.collation}, args...)
+		require.NoError(t, err)
+		assert.Equal(t, boolean(c.want), got, "%+v", c)
+	}
+}
+
+func TestWorkOfInDoesNotGrowWithItsConstants(t *testing.T) {
+	const constants = 10_000
+	node, _ := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: numberOf("InString")}, []value{str("")})
+	node.FieldType = &tipb.FieldType{Collate: -45}
+	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(constants) {
+		node.Children = append(node.Children, &tipb.Expr{Tp: tipb.ExprType_String, Val: fmt.Append(nil, "KEY", 2*i)})
+	}
+	env := &Env{}
+	e, err := env.Compile(node, 1)
+	require.NoError(t, err)
+	for i := range 100 {
+		env.Work = 0
+		got, err := e.Eval(table.Row{table.NewString(fmt.Append(nil, "key", 199*i))})
+		require.NoError(t, err)
+		assert.Equal(t, boolean(i%2 == 0), got, i)
+		assert.Less(t, env.Work, 10)
+	}
+}
+
+// aggregateOf returns the partial result of an aggregate function.
+func aggregateOf(t *testing.T, node *tipb.Expr, rows ...table.Row) datum {
+	a, err := (&Env{Flags: truncationIsWarning}).CompileAggregate(node, len(rows[0]))
+	require.NoError(t, err)
+	var p Partial
+	for _, row := range rows {
+		d, err := a.Argument(row)
+		require.NoError(t, err)
+		_, err = a.Add(&p, d)
+		require.NoError(t, err)
+	}
+	return a.AppendResult(nil, p)[0]
+}
+
+func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
+	node, full := apply(&tipb.Expr{Tp: tipb.ExprType_Count}, []value{signed(1), signed(0)})
+	assert.Equal(t, table.NewInt(2), aggregateOf(t, node, full, table.Row{full[0], null}, table.Row{null, full[1]}, full))
+}
+
+func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
+	for decimals, want := range map[int32]float64{0: 130, -1: 0} { // 0x41, and _binary 'A'
+		field := &tipb.FieldType{Tp: table.TypeVarString, Collate: int32(table.Bytewise), Decimal: decimals}
+		node := &tipb.Expr{Tp: tipb.ExprType_Sum, Children: []*tipb.Expr{
+			{Tp: tipb.ExprType_String, Val: []byte{0x41}, FieldType: field},
+		}}
+		assert.Equal(t, table.NewFloat(want), aggregateOf(t, node, nil, nil))
+	}
 }
 
 // A plan may give any function arguments of any type, and a row may have other values than its types say.

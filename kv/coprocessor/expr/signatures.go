@@ -21,7 +21,7 @@ type signature struct {
 	arity          int
 	args           class
 	build          func(*call) evaluator // nil: TiDB has to evaluate it
-	collates       bool                  // it compares strings, and we refuse it unless the collation is binary
+	collates       bool                  // it compares strings
 }
 
 const variadic = -1
@@ -202,13 +202,10 @@ func nameOf(number int32) string {
 }
 
 // Blacklist returns the names of all that TiDB must not push down, sorted.
-//
-// A blacklist can't name collations. So it has all comparisons of strings, unless the caller promises with binaryCollations that
-// no query uses a collation like utf8mb4_general_ci.
-func Blacklist(binaryCollations bool) []string {
+func Blacklist() []string {
 	names := slices.Collect(maps.Keys(leftToTiDB))
 	for _, s := range signatures {
-		if s.build == nil || s.collates && !binaryCollations {
+		if s.build == nil {
 			names = append(names, s.function+"."+strings.ToLower(s.name))
 		}
 	}

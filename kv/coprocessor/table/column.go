@@ -10,7 +10,7 @@ const (
 	TypeFloat, TypeDouble, TypeDecimal                               = 4, 5, 246
 	TypeTimestamp, TypeDate, TypeDuration, TypeDatetime              = 7, 10, 11, 12
 	TypeBit, TypeEnum, TypeSet                                       = 16, 247, 248
-	TypeVector, TypeJSON                                             = 225, 245
+	TypeVector, TypeJSON, TypeVarString                              = 225, 245, 253
 )
 
 // UnsignedFlag is the flag of a type that says UNSIGNED.
@@ -56,22 +56,6 @@ func (t Type) Kind() Kind {
 		return Vector
 	}
 	return String
-}
-
-// Collation is the number of a collation, as TiDB sends it: negated, unless TiDB compares all strings by their bytes.
-type Collation int32
-
-// Bytewise is the collation "binary", whose characters are bytes.
-const Bytewise Collation = -63
-
-// Pads reports whether c is one of the binary collations that ignore trailing spaces: utf8mb4_bin (the default), utf8_bin,
-// ascii_bin, latin1_bin.
-func (c Collation) Pads() bool { return c == -46 || c == -83 || c == -65 || c == -47 }
-
-// Binary reports whether c orders strings by their bytes. All other collations need tables of weights, which we don't have.
-func (c Collation) Binary() bool {
-	const utf8mb4Bin0900 = -309
-	return c >= 0 || c == Bytewise || c == utf8mb4Bin0900 || c.Pads()
 }
 
 // Column is a column that a scan returns.

@@ -1,4 +1,5 @@
-// The same TiDB on our stores and on its own storage, unistore, must give the same answers.
+// TiDB on our stores must give the answers of a TiDB that pushes nothing down. That reference runs on
+// TiDB's own storage, unistore, which then only scans. And our blacklist must cost no access path.
 
 package tidb
 
@@ -17,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/go-sql-driver/mysql"
@@ -35,31 +37,44 @@ var (
 // A pair is something on our stores, and the same on unistore.
 type pair[T any] [2]T
 
-// startPair returns the addresses of two servers. Both get our blacklist, so that their plans are alike.
+// evaluatedInStores has what TiDB may push down although it has our blacklist.
+var evaluatedInStores = strings.Fields(`lt le gt ge eq ne nulleq in like isnull not istrue isfalse istrue_with_null
+	and or xor plus minus mul div intdiv mod unaryminus cast count sum avg min max firstrow bit`)
+
+// startPair returns the addresses of our server and of the reference.
 func startPair(t testing.TB) (addrs pair[string]) {
 	if ours, reference, given := strings.Cut(*runningPair, ","); given {
 		addrs = pair[string]{ours, reference}
 	} else {
 		addrs = pair[string]{shared(t).servers[0], startUnistore(t)}
 	}
-	// Unistore disagrees with TiDB about the order of BIT and JSON, and its top N ignores the partitions of a window. So for the
-	// reference, TiDB does that work.
-	execute(t, open(t, addrs[1], "test"), "INSERT INTO mysql.expr_pushdown_blacklist VALUES ('bit', 'tikv', 'unistore')",
-		"INSERT INTO mysql.expr_pushdown_blacklist VALUES ('min', 'tikv', 'unistore'), ('max', 'tikv', 'unistore')",
-		"INSERT INTO mysql.opt_rule_blacklist VALUES ('topn_push_down'), ('derive_topn_from_window')", "ADMIN RELOAD opt_rule_blacklist")
 	for _, addr := range addrs {
 		db := open(t, addr, "test")
 		execute(t, db, "SET GLOBAL tidb_enable_auto_analyze = OFF")
 		loadBlacklist(t, db)
 	}
+	reference := open(t, addrs[1], "test")
+	for _, name := range evaluatedInStores {
+		execute(t, reference, "INSERT INTO mysql.expr_pushdown_blacklist VALUES ('"+name+"', 'tikv', 'reference')")
+	}
+	execute(t, reference, reloadBlacklist, "SET GLOBAL tidb_opt_projection_push_down = OFF",
+		"INSERT INTO mysql.opt_rule_blacklist VALUES ('topn_push_down'), ('derive_topn_from_window')",
+		"ADMIN RELOAD opt_rule_blacklist")
 	return addrs
 }
 
-// loadBlacklist runs what "kv blacklist" prints with the flags. "make sql" has built the program.
-func loadBlacklist(t testing.TB, db connection, flags ...string) {
-	statements, err := exec.Command(filepath.Join(root, "bin", "kv"), append([]string{"blacklist"}, flags...)...).Output()
+const reloadBlacklist = "ADMIN RELOAD expr_pushdown_blacklist"
+
+// loadBlacklist runs what "kv blacklist" prints. "make sql" has built the program.
+func loadBlacklist(t testing.TB, db connection) {
+	statements, err := exec.Command(filepath.Join(root, "bin", "kv"), "blacklist").Output()
 	require.NoError(t, err)
 	execute(t, db, strings.Split(strings.TrimSpace(string(statements)), "\n")...)
+}
+
+// clearBlacklist lets TiDB plan as it does for TiKV.
+func clearBlacklist(t testing.TB, db connection) {
+	execute(t, db, "DELETE FROM mysql.expr_pushdown_blacklist", reloadBlacklist)
 }
 
 func connect(t testing.TB, db *sql.DB) *sql.Conn {
@@ -161,12 +176,12 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 func differences(answers pair[answer]) string {
 	ours, reference := answers[0], answers[1]
 	if ours.Code != reference.Code || !slices.Equal(ours.Warnings, reference.Warnings) {
-		return fmt.Sprintf("ours: error %d %q, warnings %v\nunistore: error %d %q, warnings %v",
+		return fmt.Sprintf("ours: error %d %q, warnings %v\nreference: error %d %q, warnings %v",
 			ours.Code, ours.message, ours.Warnings, reference.Code, reference.message, reference.Warnings)
 	}
 	for i := range max(len(ours.Rows), len(reference.Rows)) {
 		if i >= min(len(ours.Rows), len(reference.Rows)) || ours.Rows[i] != reference.Rows[i] {
-			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nunistore, of %d: %.200s", i+1,
+			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nreference, of %d: %.200s", i+1,
 				len(ours.Rows), ours.Rows[i:min(i+2, len(ours.Rows))], len(reference.Rows), reference.Rows[i:min(i+2, len(reference.Rows))])
 		}
 	}
@@ -176,25 +191,33 @@ func differences(answers pair[answer]) string {
 // pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it.
 var pushedStep = regexp.MustCompile(`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
 
-// createTables creates the tables of the seed on both servers, unless an earlier run has. It returns the name of their database.
-func createTables(t *testing.T, addrs pair[string]) string {
+// pushedWork finds what the reference must leave to TiDB. No setting keeps a plain LIMIT out of the
+// store, or a bare column as in WHERE c.
+var pushedWork = regexp.MustCompile(`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
+
+// createTables creates the tables of the seed on each server, unless an earlier run has. It returns the name of their database.
+func createTables(t *testing.T, addrs ...string) string {
 	database := fmt.Sprint("generated_", *querySeed)
-	conns := pair[*sql.Conn]{connect(t, open(t, addrs[0], "")), connect(t, open(t, addrs[1], ""))}
 	statements, random := []string{"CREATE DATABASE " + database, "USE " + database}, rand.New(rand.NewPCG(*querySeed, 0))
 	for _, table := range tables {
 		statements = append(statements, table.setup(random)...)
 	}
-	onBoth(t, func(side int) error {
-		if _, err := conns[side].ExecContext(t.Context(), "USE "+database); err == nil {
-			return nil
+	var g errgroup.Group
+	for _, addr := range addrs {
+		conn := connect(t, open(t, addr, ""))
+		if _, err := conn.ExecContext(t.Context(), "USE "+database); err == nil {
+			continue
 		}
-		for _, s := range statements {
-			if _, err := conns[side].ExecContext(t.Context(), s); err != nil {
-				return fmt.Errorf("%.200s: %w", s, err)
+		g.Go(func() error {
+			for _, s := range statements {
+				if _, err := conn.ExecContext(t.Context(), s); err != nil {
+					return fmt.Errorf("%.200s: %w", s, err)
+				}
 			}
-		}
-		return nil
-	})
+			return nil
+		})
+	}
+	require.NoError(t, g.Wait())
 	return database
 }
 
@@ -207,21 +230,23 @@ type tally struct {
 
 // compare runs query n on both servers, and counts it.
 func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
-	q := generate(*querySeed, n, n%2 == 1)
-	var answers pair[answer]
-	var plan answer
-	for side, db := range dbs {
-		conn, err := db.Conn(t.Context())
+	q := generate(*querySeed, n)
+	var answers, plans pair[answer]
+	for side, q := range []query{q, q.forReference()} {
+		conn, err := dbs[side].Conn(t.Context())
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		if answers[side], err = q.run(t.Context(), conn); err == nil && side == 0 {
-			plan, err = ask(t.Context(), conn, "EXPLAIN "+q.text)
+		if answers[side], err = q.run(t.Context(), conn); err == nil {
+			plans[side], err = ask(t.Context(), conn, "EXPLAIN "+q.text)
 		}
 		if err != nil {
 			return fmt.Errorf("query %d: %w", n, err)
 		}
+	}
+	if i := slices.IndexFunc(plans[1].Rows, pushedWork.MatchString); i >= 0 {
+		t.Errorf("query %d: the reference pushes work down: %s", n, plans[1].Rows[i])
 	}
 	c.Lock()
 	defer c.Unlock()
@@ -230,7 +255,7 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d", q.settings, q.text, d, *querySeed, n)
 	}
 	pushed := 0
-	for _, line := range plan.Rows {
+	for _, line := range plans[0].Rows {
 		if m := pushedStep.FindStringSubmatch(line); m != nil {
 			c.steps[m[1]]++
 			pushed = 1
@@ -246,33 +271,92 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	return nil
 }
 
-// Queries with an odd number use only binary collations. They run last, with the blacklist that pushes strings down.
-func TestGeneratedQueriesAnswerAsOnUnistore(t *testing.T) {
-	addrs := startPair(t)
-	database := createTables(t, addrs)
-	dbs := pair[*sql.DB]{open(t, addrs[0], database), open(t, addrs[1], database)}
-	defer loadBlacklist(t, dbs[0])
-
-	count := cmp.Or(*onlyQuery+1, *queryCount, size(600, 5000))
-	c := &tally{steps: map[string]int{}}
-	for first, flags := range [][]string{nil, {"--binary-collations"}} {
-		loadBlacklist(t, dbs[0], flags...)
-		loadBlacklist(t, dbs[1], flags...)
-		var g errgroup.Group
-		g.SetLimit(8)
-		for n := first; n < count; n += 2 {
-			if *onlyQuery < 0 || n == *onlyQuery {
-				g.Go(func() error { return c.compare(t, dbs, n) })
-			}
-		}
-		require.NoError(t, g.Wait())
+// forEachQuery calls f with the numbers of the queries that the flags select, several at a time.
+func forEachQuery(t *testing.T, f func(n int) error) {
+	var g errgroup.Group
+	g.SetLimit(8)
+	for n := max(*onlyQuery, 0); n < cmp.Or(*onlyQuery+1, *queryCount, size(600, 5000)); n++ {
+		g.Go(func() error { return f(n) })
 	}
+	require.NoError(t, g.Wait())
+}
+
+func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
+	addrs := startPair(t)
+	database := createTables(t, addrs[:]...)
+	dbs := pair[*sql.DB]{open(t, addrs[0], database), open(t, addrs[1], database)}
+	c := &tally{steps: map[string]int{}}
+	forEachQuery(t, func(n int) error { return c.compare(t, dbs, n) })
 	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
 	if c.ran >= 500 { // the queries must reach what they are about
 		assert.Greater(t, c.withRows, c.ran/2, "queries with rows")
-		assert.Greater(t, c.pushed, c.ran/3, "queries that were pushed down")
+		assert.Greater(t, c.pushed, c.ran/2, "queries that were pushed down")
 		assert.Len(t, c.steps, 6, "kinds of executor")
+	}
+}
+
+// accessPath finds how a line of EXPLAIN reads a table, and which table and index.
+var accessPath = regexp.MustCompile(`^"[^"]*?(\w+(?:Scan|Get))_\d+[^"]*" "[^"]*" "[^"]*" "([^"]*)"`)
+
+// accessPaths returns how a query reads its tables, or the error of the planner.
+func (q query) accessPaths(ctx context.Context, db *sql.DB) (paths []string, _ error) {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	if _, err := conn.ExecContext(ctx, q.settings); err != nil {
+		return nil, err
+	}
+	plan, err := ask(ctx, conn, "EXPLAIN "+q.text)
+	if plan.Code != 0 {
+		return []string{fmt.Sprint("error ", plan.Code)}, nil
+	}
+	for _, line := range plan.Rows {
+		if m := accessPath.FindStringSubmatch(line); m != nil {
+			paths = append(paths, m[1]+" "+m[2])
+		}
+	}
+	slices.Sort(paths)
+	return paths, err
+}
+
+// The same server plans each query twice, so both plans come from the same statistics.
+func TestBlacklistCostsNoAccessPath(t *testing.T) {
+	addr, _, given := strings.Cut(*runningPair, ",")
+	if !given {
+		addr = shared(t).servers[0]
+	}
+	db := open(t, addr, createTables(t, addr))
+	defer loadBlacklist(t, db)
+	var without sync.Map
+	clearBlacklist(t, db)
+	forEachQuery(t, func(n int) error {
+		paths, err := generate(*querySeed, n).accessPaths(t.Context(), db)
+		without.Store(n, paths)
+		return err
+	})
+	loadBlacklist(t, db)
+	var ran, ranges, merges atomic.Int64
+	forEachQuery(t, func(n int) error {
+		q := generate(*querySeed, n)
+		got, err := q.accessPaths(t.Context(), db)
+		want, _ := without.Load(n)
+		assert.Equal(t, want, got, "%s;\n%s;\nreplay: go test -C kv/tests/tidb -run AccessPath -seed %d -query %d",
+			q.settings, q.text, *querySeed, n)
+		ran.Add(1)
+		if text := strings.Join(got, " "); strings.Contains(text, "Range") {
+			ranges.Add(1)
+			if strings.Contains(text, "index:x0") && strings.Contains(text, "index:x2") {
+				merges.Add(1)
+			}
+		}
+		return err
+	})
+	t.Logf("%d queries; %d read ranges, and %d of those merge two indexes", ran.Load(), ranges.Load(), merges.Load())
+	if ran.Load() >= 500 {
+		assert.Greater(t, merges.Load(), ran.Load()/100, "queries that merge indexes")
 	}
 }
 

@@ -48,10 +48,9 @@ func loadItems(t testing.TB, addr string, rows int) *sql.DB {
 
 // withoutPushdown calls f while TiDB evaluates all of itemQueries itself.
 func withoutPushdown(t testing.TB, db *sql.DB, f func()) {
-	const reload = "ADMIN RELOAD expr_pushdown_blacklist"
 	execute(t, db, `INSERT INTO mysql.expr_pushdown_blacklist VALUES
-		('lt', 'tikv', ''), ('le', 'tikv', ''), ('ge', 'tikv', ''), ('sum', 'tikv', ''), ('count', 'tikv', '')`, reload)
-	defer execute(t, db, "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = ''", reload)
+		('lt', 'tikv', ''), ('le', 'tikv', ''), ('ge', 'tikv', ''), ('sum', 'tikv', ''), ('count', 'tikv', '')`, reloadBlacklist)
+	defer execute(t, db, "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = ''", reloadBlacklist)
 	f()
 }
 
@@ -132,10 +131,54 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	assert.Less(t, most, before+allowed)
 }
 
+// These once took minutes, or changed the cluster.
+func TestLongListsAndLargeResults(t *testing.T) {
+	conn := connect(t, open(t, shared(t).servers[0], "test"))
+	const rows = 70
+	execute(t, conn, "CREATE TABLE wide (id INT PRIMARY KEY, a INT, s VARCHAR(9) COLLATE utf8mb4_general_ci, b LONGBLOB)")
+	defer execute(t, conn, "DROP TABLE wide")
+	var numbers, texts []string
+	for i := range 10_000 {
+		numbers, texts = append(numbers, fmt.Sprint(2*i)), append(texts, fmt.Sprintf("'K%d'", 2*i))
+		if i < rows {
+			execute(t, conn, fmt.Sprintf("INSERT INTO wide VALUES (%d, %[1]d, 'k%[1]d', 'x')", i))
+		}
+	}
+	for column, list := range map[string][]string{"a": numbers, "s": texts} {
+		query := fmt.Sprintf("SELECT COUNT(*) FROM wide WHERE %s IN (%s)", column, strings.Join(list, ", "))
+		assert.Equal(t, rows/2, queryOne[int](t, conn, query), column)
+	}
+
+	for i := range rows {
+		execute(t, conn, fmt.Sprint("UPDATE wide SET b = REPEAT('x', 1 << 20) WHERE id = ", i))
+	}
+	execute(t, conn, "SET tidb_enable_paging = OFF")
+	before, err := rowsOf(t.Context(), conn, "SHOW TABLE wide REGIONS")
+	require.NoError(t, err)
+	assert.Equal(t, rows<<20, queryOne[int](t, conn, "SELECT SUM(LENGTH(b)) FROM wide"))
+	after, err := rowsOf(t.Context(), conn, "SHOW TABLE wide REGIONS")
+	require.NoError(t, err)
+	assert.Len(t, after, len(before), "the regions of the table")
+}
+
+// Without pushdown TiDB counts the row with NULL, unlike MySQL. So the generated queries have none.
+func TestCountOfAKeyAndAColumnLeavesOutNull(t *testing.T) {
+	db := open(t, shared(t).servers[0], "test")
+	execute(t, db, "CREATE TABLE counted (id INT PRIMARY KEY, a INT)", "INSERT INTO counted VALUES (1, 5), (2, 5), (3, NULL)")
+	defer execute(t, db, "DROP TABLE counted")
+	assert.Equal(t, 2, queryOne[int](t, db, "SELECT COUNT(DISTINCT id, a) FROM counted"))
+	assert.Equal(t, 3*0x41, queryOne[int](t, db, "SELECT SUM(0x41) FROM counted"))
+}
+
+func TestVersionNamesTheRelease(t *testing.T) {
+	assert.Regexp(t, `-TiDB-v\d+\.\d+\.\d+$`, queryOne[string](t, open(t, shared(t).servers[0], ""), "SELECT VERSION()"))
+}
+
 func BenchmarkPushdown(b *testing.B) {
-	addrs := startPair(b)
+	addrs := pair[string]{shared(b).servers[0], startUnistore(b)}
 	for side, store := range []string{"tinykv", "unistore"} {
 		db := loadItems(b, addrs[side], *importedRows)
+		loadBlacklist(b, db)
 		run := func(variant string) {
 			for _, q := range itemQueries[1:] {
 				b.Run(q.name+"/"+store+"/"+variant, func(b *testing.B) {

@@ -5,6 +5,7 @@ package tidb
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -27,8 +28,11 @@ type column struct {
 
 var (
 	words = []string{"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`, "'0'", "'12'",
-		"'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'"}
-	patterns = []string{"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'", "'a|%' ESCAPE '|'", "''"}
+		"'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'", "'ss'", "'😀'", "'😁'"}
+	patterns = []string{"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'", "'😀%'", "'S_'", "'a|%' ESCAPE '|'", "''"}
+	// Some of these are strings and numbers at once.
+	literals = []string{"0x41", "b'1000001'", "x''", "0x0000000000000000102", "_binary '12'", "'12'",
+		"CONCAT(0x31)", "CAST(12 AS BINARY)", "TRUE", "NULL", "1.5", "2e0", "DATE '2024-02-29'", "TIME '12:30:00'"}
 	// The clocks of Berlin and New York change around some of these.
 	moments = []string{"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'", "'2024-10-27 01:15:00'",
 		"'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'", "'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'"}
@@ -60,7 +64,8 @@ var (
 		{"general_ci", "VARCHAR(12) COLLATE utf8mb4_general_ci", text, words},
 		{"unicode_ci", "CHAR(12) COLLATE utf8mb4_unicode_ci", text, words},
 		{"ai_ci", "VARCHAR(12) COLLATE utf8mb4_0900_ai_ci", text, words},
-		{"gbk_ci", "VARCHAR(12) CHARSET gbk", text, slices.Concat(words[:8], words[19:])},
+		{"gbk_ci", "VARCHAR(12) CHARSET gbk", text, slices.Concat(words[:8], words[19:23])},
+		{"gbk_bytes", "VARCHAR(12) COLLATE gbk_bin", text, slices.Concat(words[:8], words[19:23])},
 		{"d", "DATE", date, []string{"'2024-03-31'", "'2024-02-29'", "'1000-01-01'", "'9999-12-31'", "'2024-00-00'", "'0000-00-00'"}},
 		{"dt", "DATETIME(3)", date, moments},
 		{"ts", "TIMESTAMP(3) NULL", date, moments},
@@ -97,9 +102,6 @@ var tables = []sqlTable{
 	{"by_hash", "INT", "VARCHAR(12)", "UNIQUE (id, vc) GLOBAL, KEY (i24) GLOBAL", "PARTITION BY HASH (i8) PARTITIONS 3"},
 	{"by_key", "INT", "CHAR(12)", "PRIMARY KEY (id, k) CLUSTERED, UNIQUE (dt, id) GLOBAL", "PARTITION BY KEY (k) PARTITIONS 2"},
 }
-
-// caseless reports whether a table or a column has a collation that the stores don't know.
-func caseless(name string) bool { return strings.HasSuffix(name, "_ci") }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
@@ -138,6 +140,7 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 	statements := []string{
 		fmt.Sprintf("SET sql_mode = '', time_zone = '+00:00', tidb_row_format_version = %d", format),
 		fmt.Sprintf("CREATE TABLE %s (%s) %s", table.name, definition, table.options),
+		"LOCK STATS " + table.name, // or plans would change when TiDB has counted the rows
 		fmt.Sprintf("INSERT INTO %s VALUES %s", table.name, strings.Join(rows, ", ")),
 		fmt.Sprintf("ALTER TABLE %s %s", table.name, strings.Join(later, ", ")),
 		fmt.Sprintf("UPDATE %s SET later = 2, later_en = NULL WHERE i8 = 1", table.name),
@@ -163,16 +166,22 @@ type generator struct {
 	tame bool
 }
 
-// generate returns query number n. With binaryCollations it uses no others.
-func generate(seed uint64, n int, binaryCollations bool) query {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n)+1))}
-	g.columns = slices.DeleteFunc(slices.Concat(columns, laterColumns), func(c column) bool { return binaryCollations && caseless(c.name) })
+// mergeHint asks for a plan that TiDB finds only if the store evaluates comparisons.
+var mergeHint = regexp.MustCompile(`/\*\+ USE_INDEX_MERGE.*?\*/`)
+
+// forReference returns the query for a TiDB that pushes nothing down.
+func (q query) forReference() query {
+	q.settings += ", tidb_opt_projection_push_down = 0, tidb_opt_derive_topn = 0"
+	q.text = mergeHint.ReplaceAllString(q.text, "")
+	return q
+}
+
+// generate returns query number n.
+func generate(seed uint64, n int) query {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n)+1)), columns: slices.Concat(columns, laterColumns)}
 	g.columns = append(g.columns, column{"id", "", number, strings.Fields("-80 -20 -1 0 5 30 33 79")}, column{"k", "", text, words},
 		column{"twice", "", number, strings.Fields("0 2 200")})
 	table := pick(g.Rand, tables...)
-	for binaryCollations && caseless(table.name) {
-		table = pick(g.Rand, tables...)
-	}
 	from := table.name + pick(g.Rand, "", " USE INDEX ()", " USE INDEX ()")
 	if i := g.IntN(2 * len(indexes)); i < len(indexes) {
 		from = fmt.Sprintf("%s USE INDEX (x%d)", table.name, i)
@@ -192,7 +201,7 @@ func generate(seed uint64, n int, binaryCollations bool) query {
 }
 
 func (g *generator) statement(from, table string) query {
-	switch kind := g.IntN(20); {
+	switch kind := g.IntN(22); {
 	case kind < 6:
 		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
 	case kind < 9:
@@ -212,17 +221,29 @@ func (g *generator) statement(from, table string) query {
 			g.list(g.anyColumn), from, g.where(), order, direction, pick(g.Rand, 0, 0, 3), pick(g.Rand, 1, 5, 40, 500))}
 	case kind < 18:
 		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.condition(1))}
+	case kind < 20:
+		g.tame = true
+		return query{text: g.eitherIndex(table)}
 	}
 	g.tame = true
 	return query{text: pick(g.Rand,
 		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
 			from, g.condition(1), table),
-		fmt.Sprintf("SELECT /*+ USE_INDEX_MERGE(%s, x0, x2) */ id, %s FROM %[1]s WHERE i32 < 2 OR vc = %[3]s", table, g.anyColumn(), pick(g.Rand, words...)),
 		// Without an index: when TiDB looks rows up, it applies the limit of each partition to all of them together.
 		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE INDEX ()%s) numbered WHERE n <= 2",
 			table, g.where()),
 		fmt.Sprintf("SELECT COUNT(*) FROM (SELECT 1 FROM %s%s LIMIT %d) limited", from, g.where(), g.IntN(200)),
 	)}
+}
+
+// eitherIndex returns a query whose rows two indexes can find together. Some have a further
+// condition that the stores don't evaluate.
+func (g *generator) eitherIndex(table string) string {
+	hint := pick(g.Rand, "", fmt.Sprintf("/*+ USE_INDEX_MERGE(%s) */", table))
+	further := func() string { return pick(g.Rand, "", "", " AND "+g.condition(1), " AND LENGTH(ch) < 3") }
+	return fmt.Sprintf("SELECT %s id, %s FROM %s WHERE (%s = %s%s OR %s)%s", hint, g.anyColumn(), table,
+		pick(g.Rand, "vc", "vc", "ch", "general_ci"), pick(g.Rand, words...), further(),
+		pick(g.Rand, "i32 = 2", "i32 IN (0, 1)", "u64 = 3", "ch LIKE 'ab%'", "general_ci IN ('a', 'e')"), further())
 }
 
 func (g *generator) list(item func() string) string {
@@ -269,7 +290,9 @@ func (g *generator) aggregate() string {
 	case f == "MIN" || f == "MAX":
 		return canonical(c, f+"("+c.name+")")
 	case f == "COUNT" || c.name == "wild" || c.name == "vec":
-		return pick(g.Rand, "COUNT(*)", "COUNT("+c.name+")", "COUNT(DISTINCT "+c.name+")")
+		return pick(g.Rand, "COUNT(*)", "COUNT("+c.name+")", "COUNT(DISTINCT "+c.name+")", "COUNT(DISTINCT id, k)")
+	case g.IntN(8) == 0:
+		return f + "(" + pick(g.Rand, literals...) + ")"
 	case f == "BIT_XOR":
 		return "BIT_XOR(id > 3)"
 	case slices.Contains([]string{"i8", "i32", "money", "later"}, c.name):

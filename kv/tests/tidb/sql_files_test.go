@@ -1,4 +1,4 @@
-// TiDB's own SQL tests, from its module, on our stores and on unistore. The results that TiDB has recorded show plans without our
+// TiDB's own SQL tests, from its module, on our stores and on the reference. The results that TiDB has recorded show plans without our
 // blacklist, so we compare the two servers with each other.
 
 package tidb
@@ -30,7 +30,7 @@ const (
 var incomparable = regexp.MustCompile(`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
 	`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|current_time|tablesample|@@(last_|tidb_(last|current))`)
 
-func TestTiDBsOwnSQLTestsAnswerAsOnUnistore(t *testing.T) {
+func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "github.com/pingcap/tidb/cmd/tidb-server").Output()
 	require.NoError(t, err, "TiDB's module can't be downloaded")
 	dir := filepath.Join(strings.TrimSpace(string(module)), "tests", "integrationtest", "t")

@@ -1,0 +1,154 @@
+// Collations: the order of strings.
+//
+// In each of TiDB's collations a character has a weight of zero or more bytes. The sort key of a
+// string is the weights of its characters, and strings compare as their sort keys do. In a binary
+// collation a character is its own weight. The others have a file in the folder weights, whose
+// lines are runs of characters, in hexadecimal:
+//
+//	61 1 0041     from U+0061 on, the weights are 0041, 0042, 0043 …
+//	10000 0 fffd  from U+10000 on, all weights are fffd
+//
+// The files have what TiDB's WEIGHT_STRING returns, and "make tidb RUN=Weights" checks them. A
+// library won't do: the weights are those of Unicode 4.0 and 9.0, and any other version would put
+// some rows on the wrong side of a comparison.
+
+package table
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"embed"
+	"encoding/hex"
+	"fmt"
+	"sort"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode/utf8"
+)
+
+// Collation is the number of a collation, as TiDB sends it: negated, unless TiDB compares all
+// strings by their bytes.
+type Collation int32
+
+// The collations. Those of utf8 have the same order as those of utf8mb4.
+const (
+	Bytewise Collation = -63 // "binary", whose characters are bytes
+
+	asciiBin, latin1Bin, utf8Bin, utf8mb4Bin Collation = -65, -47, -83, -46
+	utf8General, utf8mb4General              Collation = -33, -45
+	utf8Unicode, utf8mb4Unicode              Collation = -192, -224
+	utf8mb4Bin0900, utf8mb4Caseless0900      Collation = -309, -255
+	gbkBin, gbkChinese                       Collation = -87, -28
+)
+
+var (
+	//go:embed weights
+	weightFiles embed.FS
+
+	general, unicode = lazyWeights("utf8mb4_general_ci"), lazyWeights("utf8mb4_unicode_ci")
+
+	// weightsOf has the collations that are not binary.
+	weightsOf = map[Collation]func() *weights{
+		utf8General: general, utf8mb4General: general,
+		utf8Unicode: unicode, utf8mb4Unicode: unicode,
+		utf8mb4Caseless0900: lazyWeights("utf8mb4_0900_ai_ci"),
+		gbkBin:              lazyWeights("gbk_bin"),
+		gbkChinese:          lazyWeights("gbk_chinese_ci"),
+	}
+)
+
+// Pads reports whether c is one of the binary collations that ignore trailing spaces, such as the
+// default, utf8mb4_bin.
+func (c Collation) Pads() bool {
+	return c == utf8mb4Bin || c == utf8Bin || c == asciiBin || c == latin1Bin
+}
+
+func (c Collation) binary() bool { return c >= 0 || c == Bytewise || c == utf8mb4Bin0900 || c.Pads() }
+
+// Known reports whether we know the order of c. The methods below need that.
+func (c Collation) Known() bool { return c.binary() || weightsOf[c] != nil }
+
+// SortKey returns bytes that compare as s does. They may share memory with s.
+func (c Collation) SortKey(s []byte) []byte {
+	if c.Pads() || !c.binary() && c != utf8mb4Caseless0900 {
+		s = bytes.TrimRight(s, " ")
+	}
+	if c.binary() {
+		return s
+	}
+	w, key := weightsOf[c](), make([]byte, 0, 2*len(s))
+	for len(s) > 0 {
+		r, size := utf8.DecodeRune(s)
+		if r == utf8.RuneError && size == 1 { // as in TiDB's indexes, the key ends here
+			break
+		}
+		key, s = w.append(key, r), s[size:]
+	}
+	return key
+}
+
+// SameCharacter reports whether a character in a pattern of LIKE matches a character of a string.
+func (c Collation) SameCharacter(a, b rune) bool {
+	if a == b || c.binary() || c == gbkBin {
+		return a == b
+	}
+	const longWeight = 8 // bytes
+	var roomA, roomB [2 * longWeight]byte
+	w := weightsOf[c]()
+	weight := w.append(roomA[:0], a)
+	if (c == utf8Unicode || c == utf8mb4Unicode) && (max(a, b) > 0xffff || len(weight) > longWeight) {
+		return false // there, TiDB lets such a character match only itself
+	}
+	return bytes.Equal(weight, w.append(roomB[:0], b))
+}
+
+// weights has the weight of each character.
+type weights struct {
+	runs  []run
+	ascii [utf8.RuneSelf][]byte // saves the search among the runs
+}
+
+// A run is the characters from first up to the next run. Their weights differ in the last byte.
+type run struct {
+	first  rune
+	step   byte
+	weight []byte // of first
+}
+
+func (w *weights) append(key []byte, r rune) []byte {
+	if r < utf8.RuneSelf && w.ascii[r] != nil {
+		return append(key, w.ascii[r]...)
+	}
+	run := w.runs[sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > r })-1]
+	if key = append(key, run.weight...); run.step > 0 {
+		key[len(key)-1] += run.step * byte(r-run.first)
+	}
+	return key
+}
+
+// lazyWeights returns a function that reads the file of a collation at its first call.
+func lazyWeights(name string) func() *weights {
+	return sync.OnceValue(func() *weights {
+		w := &weights{}
+		lines := bufio.NewScanner(must(gzip.NewReader(must(weightFiles.Open("weights/" + name + ".txt.gz")))))
+		for lines.Scan() {
+			fields := strings.Split(lines.Text(), " ")
+			first, step := must(strconv.ParseInt(fields[0], 16, 32)), must(strconv.ParseUint(fields[1], 16, 8))
+			w.runs = append(w.runs, run{rune(first), byte(step), must(hex.DecodeString(fields[2]))})
+		}
+		for r := range w.ascii {
+			w.ascii[r] = w.append(nil, rune(r))
+		}
+		return w
+	})
+}
+
+// must is for reading the files that are a part of this program.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(fmt.Sprint("a file of weights is damaged: ", err))
+	}
+	return value
+}

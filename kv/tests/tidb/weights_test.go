@@ -1,0 +1,132 @@
+// The stores' tables of collations, beside what TiDB says about each character.
+
+package tidb
+
+import (
+	"bytes"
+	"compress/gzip"
+	"database/sql"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var updateWeights = flag.Bool("update", false, "write the files of weights instead of checking them")
+
+// unweighable is the first character beyond TiDB's table for Unicode 9.0. TiDB fails on it.
+const unweighable = 0x2cea1
+
+// weigh returns the weight of each character in a collation, or nil for a number that is no character.
+func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
+	charset, _, _ := strings.Cut(collation, "_")
+	weightOf := func(text string) string {
+		return fmt.Sprintf("WEIGHT_STRING(CONVERT(%s USING %s) COLLATE %s)", text, charset, collation)
+	}
+	// A further character keeps a space from being trimmed.
+	end := queryOne[[]byte](t, db, "SELECT "+weightOf("'a'"))
+	weights := make([][]byte, unicode.MaxRune+1)
+	const batch = 1 << 10
+	for first := rune(0); first <= unicode.MaxRune; first += batch {
+		var text []rune
+		for r := first; r < first+batch; r++ {
+			if utf8.ValidRune(r) && r != unweighable {
+				text = append(text, r)
+			}
+		}
+		// Each number picks a character of the text. Cutting bytes is faster than cutting characters.
+		var padded []byte
+		for _, r := range text {
+			padded = append(padded, (string(r) + "aaaa")[:5]...)
+		}
+		character := weightOf(fmt.Sprintf("LEFT(CONVERT(SUBSTR(x'%x', 5 * n + 1, 5) USING utf8mb4), 2)", padded))
+		rows, err := db.Query(fmt.Sprintf("SELECT n, %s AS weight FROM numbers WHERE n < %d", character, len(text)))
+		require.NoError(t, err)
+		for rows.Next() {
+			var n int
+			var weight []byte
+			require.NoError(t, rows.Scan(&n, &weight))
+			require.True(t, bytes.HasSuffix(weight, end), "%U has the weight %x", text[n], weight)
+			weights[text[n]] = weight[:len(weight)-len(end)]
+		}
+		require.NoError(t, rows.Err())
+	}
+	return weights
+}
+
+// runsOf returns weights in the format of kv/coprocessor/table/collation.go.
+func runsOf(weights [][]byte) []byte {
+	var text []byte
+	for first := 0; first < len(weights); {
+		weight := weights[first]
+		if weight == nil {
+			first++
+			continue
+		}
+		// length returns how many characters a run with that step has.
+		length := func(step int) (n int) {
+			want := bytes.Clone(weight)
+			for n = 1; first+n < len(weights); n++ {
+				if step > 0 {
+					if len(want) == 0 || want[len(want)-1] == 0xff {
+						break
+					}
+					want[len(want)-1]++
+				}
+				if next := weights[first+n]; next == nil || !bytes.Equal(next, want) {
+					break
+				}
+			}
+			return n
+		}
+		step := 0
+		if length(1) > length(0) {
+			step = 1
+		}
+		text = fmt.Appendf(text, "%x %d %x\n", first, step, weight)
+		first += length(step)
+	}
+	return text
+}
+
+func TestWeightsOfCollationsAreTiDBs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it asks for five million weights")
+	}
+	db := open(t, startUnistore(t), "test")
+	execute(t, db, "CREATE TABLE numbers (n INT PRIMARY KEY)", "INSERT INTO numbers VALUES (0)")
+	for bit := range 10 {
+		execute(t, db, fmt.Sprintf("INSERT INTO numbers SELECT n + %d FROM numbers", 1<<bit))
+	}
+	collations, err := rowsOf(t.Context(), connect(t, db), `SELECT collation_name FROM information_schema.collations
+		WHERE character_set_name = 'gbk' OR collation_name LIKE '%\_ci' AND character_set_name <> 'utf8'`)
+	require.NoError(t, err)
+	require.NotEmpty(t, collations)
+	for _, quoted := range collations {
+		collation := strings.Trim(quoted, `"`)
+		path := filepath.Join(root, "kv", "coprocessor", "table", "weights", collation+".txt.gz")
+		want := runsOf(weigh(t, db, collation))
+		if *updateWeights {
+			var file bytes.Buffer
+			w, _ := gzip.NewWriterLevel(&file, gzip.BestCompression)
+			_, _ = w.Write(want) // a buffer takes everything
+			require.NoError(t, w.Close())
+			require.NoError(t, os.WriteFile(path, file.Bytes(), 0o644))
+		}
+		file, err := os.ReadFile(path)
+		require.NoError(t, err)
+		r, err := gzip.NewReader(bytes.NewReader(file))
+		require.NoError(t, err)
+		got, err := io.ReadAll(r)
+		require.NoError(t, err)
+		assert.True(t, bytes.Equal(want, got), "%s differs: go test -C kv/tests/tidb -run Weights -update", path)
+	}
+}
