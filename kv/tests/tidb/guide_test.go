@@ -47,4 +47,15 @@ func followPage(t *testing.T, c *cluster, page string) {
 
 func TestGuideRunsSQL(t *testing.T) { followPage(t, shared(t), "sql.md") }
 
+func TestPromptShowsWarningsAndOtherwiseAsksNothing(t *testing.T) {
+	c := shared(t)
+	c.enter(t, "CREATE TABLE warned (n TINYINT);")
+	defer c.enter(t, "DROP TABLE warned;")
+	assert.Contains(t, c.enter(t, "SELECT 1 / 0;"), "1 row\nWarning 1365: Division by 0\n")
+	assert.Equal(t, 1, strings.Count(c.enter(t, "SHOW WARNINGS;"), "Division by 0"))
+	many := c.enter(t, "INSERT IGNORE INTO warned VALUES (300)"+strings.Repeat(", (300)", 299)+";")
+	assert.Regexp(t, `^OK, 300 rows\n(Warning 1264: .*\n){10}and 290 more`, many)
+	assert.Contains(t, c.enter(t, "DELETE FROM warned; SELECT ROW_COUNT();"), "| 300 ")
+}
+
 func TestGuideChangesASchemaOnline(t *testing.T) { followPage(t, shared(t), "schema-changes.md") }

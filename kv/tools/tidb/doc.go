@@ -7,7 +7,7 @@
 // # Example
 //
 //	cfg := tidb.Config{Program: "bin/tidb-server", Dir: dir, Scheduler: "127.0.0.1:2379"}
-//	err := tidb.Bootstrap(ctx, cfg, coprocessor.BlacklistSQL(false))
+//	err := tidb.Bootstrap(ctx, cfg, coprocessor.BlacklistSQL())
 //	server, err := tidb.Start(ctx, cfg)
 //	defer server.Close()
 //	prompt := tidb.NewPrompt(os.Stdout, server.DB)

@@ -80,11 +80,13 @@ func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err err
 	}
 	login := mysql.NewConfig()
 	login.User, login.Addr, login.DBName, login.Logger = "root", s.addr.String(), "test", &mysql.NopLogger{}
+	login.DialFunc = dial
 	connector, err := mysql.NewConnector(login)
 	if err != nil {
 		return nil, err
 	}
 	s.DB = sql.OpenDB(connector)
+	s.DB.SetMaxIdleConns(0) // each session has to dial, so that it can watch its connection
 	return s, s.await(ctx)
 }
 

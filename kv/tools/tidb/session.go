@@ -25,6 +25,7 @@ type session struct {
 	db   *sql.DB
 	conn *sql.Conn     // nil before the first statement, and after the connection has broken
 	id   atomic.Uint64 // the connection's id
+	last lastPacket    // of the connection
 
 	running chan outcome // nil if no statement was started
 	abandon context.CancelFunc
@@ -72,7 +73,7 @@ func (s *session) wait(ctx context.Context, out io.Writer) error {
 
 func (s *session) run(ctx context.Context, st statement) (_ string, err error) {
 	if s.conn == nil {
-		if s.conn, err = s.db.Conn(ctx); err != nil {
+		if s.conn, err = s.db.Conn(context.WithValue(ctx, lastPacketKey{}, &s.last)); err != nil {
 			return "", err
 		}
 		var id uint64
@@ -81,6 +82,16 @@ func (s *session) run(ctx context.Context, st statement) (_ string, err error) {
 		}
 		s.id.Store(id)
 	}
+	result, err := s.execute(ctx, st)
+	if err != nil {
+		return "", err
+	}
+	warnings, err := s.warnings(ctx, st)
+	return result + warnings, err
+}
+
+// execute returns the result of a statement as text.
+func (s *session) execute(ctx context.Context, st statement) (string, error) {
 	if changesRows.MatchString(st.text) {
 		result, err := s.conn.ExecContext(ctx, st.text)
 		if err != nil {

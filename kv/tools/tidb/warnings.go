@@ -1,0 +1,99 @@
+// Warnings. The last packet of a reply says how many there are, but the driver drops that number.
+// Asking after every statement won't do: SHOW WARNINGS changes what ROW_COUNT() and others return.
+// So a session watches its connection.
+
+package tidb
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"regexp"
+)
+
+// lastPacket has the beginning of the last packet that a connection has received.
+type lastPacket struct {
+	start []byte // its header, which has the length, and the first bytes of its payload
+	left  int    // the bytes of its payload that are still to come
+}
+
+const headerBytes, keptBytes = 4, 32
+
+func (p *lastPacket) receive(data []byte) {
+	for _, b := range data {
+		inHeader := p.left == 0
+		if inHeader && len(p.start) >= headerBytes {
+			p.start = p.start[:0]
+		}
+		if len(p.start) < keptBytes {
+			p.start = append(p.start, b)
+		}
+		if !inHeader {
+			p.left--
+		} else if len(p.start) == headerBytes {
+			p.left = int(binary.LittleEndian.Uint32(p.start) & 0xffffff)
+		}
+	}
+}
+
+// hasWarnings reports whether the packet, which must end a reply without an error, counts warnings.
+func (p *lastPacket) hasWarnings() bool {
+	var payload [keptBytes]byte
+	n := copy(payload[:], p.start[min(headerBytes, len(p.start)):])
+	at := 1     // after the kind of packet
+	if n != 5 { // only the old form of the end of rows is that short, and it has the count first
+		for range 2 { // the affected rows, and the last id; each has 1, 3, 4 or 9 bytes
+			at += 1 + map[byte]int{0xfc: 2, 0xfd: 3, 0xfe: 8}[payload[at]]
+		}
+		at += 2 // the status
+	}
+	return binary.LittleEndian.Uint16(payload[at:]) > 0
+}
+
+// lastPacketKey gives dial the lastPacket that the new connection is to fill.
+type lastPacketKey struct{}
+
+func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	if last, watched := ctx.Value(lastPacketKey{}).(*lastPacket); watched && err == nil {
+		*last = lastPacket{}
+		return watchedConn{conn, last}, nil
+	}
+	return conn, err
+}
+
+type watchedConn struct {
+	net.Conn
+	last *lastPacket
+}
+
+func (c watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.last.receive(b[:n])
+	return n, err
+}
+
+// showsWarnings matches the statements that keep the warnings of the one before.
+var showsWarnings = regexp.MustCompile(`(?i)^show\s+(count\s*\(\s*\*\s*\)\s*)?(warnings|errors)\b`)
+
+// warnings returns the first warnings of a statement that has just succeeded, a line for each.
+func (s *session) warnings(ctx context.Context, st statement) (text string, _ error) {
+	if !s.last.hasWarnings() || showsWarnings.MatchString(st.text) {
+		return "", nil
+	}
+	rows, err := s.conn.QueryContext(ctx, "SHOW WARNINGS")
+	if err != nil {
+		return "", err
+	}
+	defer rows.Close()
+	t, err := readTable(rows)
+	const shown = 10
+	for i, row := range t[1:] {
+		if i == shown {
+			return fmt.Sprintf("%sand %d more: SHOW WARNINGS lists them\n", text, len(t)-1-shown), err
+		}
+		text += fmt.Sprintf("%s %s: %s\n", row[0], row[1], row[2])
+	}
+	return text, err
+}
