@@ -157,7 +157,11 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 	}
 	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
 	for _, w := range warnings {
-		if code := strings.Fields(w)[1]; code != `"1105"` && code != `"1815"` { // these are about plans and hints
+		switch code := strings.Fields(w)[1]; {
+		case code == `"1105"`, code == `"1815"`: // these are about plans and hints
+		case code == `"1365"` && q.writes && !strings.Contains(q.settings, "DIVISION_BY_ZERO"):
+			// TiDB ignores this division by zero, but its protocol can only tell a store to warn.
+		default:
 			a.Warnings = append(a.Warnings, code)
 		}
 	}
