@@ -170,7 +170,7 @@ bench: ## a measurement, such as NAME=layers; without NAME, list them
 # These checks run make in workspaces, which must not inherit the STAGE of this run.
 unstaged := env -u STAGE -u MAKEFLAGS -u MFLAGS
 proof: labs ## test the course's tools, and each stage's starter and handout | STAGE=1a STAGE=tools
-	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) $(GO) test -count=1 -vet=off -timeout 40m $(TOOLS))
+	$(if $(filter tools,$(or $(STAGE),tools)),$(unstaged) $(GO) test -count=1 -vet=off -timeout 40m $(TOOLS) ./labs/scene/...)
 	@$(if $(filter-out tools,$(or $(STAGE),all)),$(unstaged) $(LABS) proof $(filter-out tools,$(STAGE)))
 
 mutants: labs ## wrong programs must fail the graded tests | STAGE=1a
@@ -189,6 +189,7 @@ pictures: ## draw the pictures again; the README's needs Chromium
 	$(GO) test . -run FolderGraph -update
 	$(GO) run ./scheduler/sim --svg doc/pictures/balance.svg
 	$(GO) test ./labs/study -update
+	$(GO) test ./labs/scene/play -run FiguresMatch -update
 	$(GO) test -count=1 -run TestPageShowsAFollower ./kv -picture $(CURDIR)/doc/pictures/cluster
 
 proto: ## generate the Go code of proto/ again

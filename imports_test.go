@@ -130,6 +130,9 @@ var directions = map[string][]string{
 	"scheduler":                     {"kv/sys/launcher", "scheduler/...", "kv/sys/listener", "kv/sys/security"},
 
 	"labs/...":           {"labs/...", "doc/style", "kv/sys/listener"},
+	"labs/scene":         {"doc/style"},
+	"labs/scene/...":     {"labs/...", "raft", "raft/rafttest", "kv/...", "scheduler/balance", "scheduler/cluster"},
+	"labs/tests/script":  {"labs/tests/explain", "labs/scene/...", "kv/txn/scripttest"},
 	"labs/tests/...":     {"labs/tests/...", "raft", "raft/rafttest", "kv/..."}, // what graded tests share
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/sys/..."},      // project 6

@@ -137,3 +137,26 @@ func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	press("c", `state.stores[3].cut`)
 	press("h", `!state.stores[3].cut`)
 }
+
+func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
+	t.Parallel() // it mostly waits
+	b, open := playInBrowser(t)
+	open(1280, 1)
+	b.Click("#transactions summary")
+	click := func(button, records string) {
+		t.Helper()
+		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
+		b.Click(button)
+		b.Await(fmt.Sprintf(`accounts.map((a) => a.records.firstChild.textContent.split("\n")[0]).join(", ") === %q`, records))
+	}
+	click(`[data-end="commit"]`, "put 90, put 110")
+	click(`[data-end$="primary"]`, "put 80, lock: put 120")
+	for _, width := range []int{390, 1280} {
+		b.Resize(width, 800)
+		b.Screenshot(fmt.Sprint("locked-", width))
+	}
+	click("#reader", "put 80, put 120")
+	click(`[data-end$="prewrite"]`, "lock: put 70, lock: put 130")
+	b.Await(`setInterval(() => $("reader").click(), 500)`) // readers pass the locks until those expire
+	click("#reader", "rollback, rollback")
+}

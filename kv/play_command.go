@@ -181,14 +181,10 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 	if err != nil {
 		return "", fmt.Errorf("cannot serve the page of the cluster: %w", err)
 	}
-	run := func(ctx context.Context, line string) (string, error) {
-		words, err := shell.ParseWords(line)
-		if err != nil {
-			return "", err
-		}
+	run := func(ctx context.Context, lines string) (string, error) {
 		var output bytes.Buffer
 		s := newShell(c, nil, terminal{out: &output, err: &output}, false, defaultCommandTimeout, processes{cluster})
-		err = s.RunOnce(ctx, words)
+		err := s.RunSession(ctx, lines)
 		return output.String(), err
 	}
 	health := admin.Regions{Scheduler: c.Scheduler()}.Health

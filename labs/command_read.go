@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"tinykv/labs/course"
 	"tinykv/labs/internal/hint"
 	"tinykv/labs/internal/workspace"
+	"tinykv/labs/scene"
 )
 
 func init() {
@@ -40,7 +42,7 @@ On a terminal the text opens in $PAGER, or in less.`,
 			if err != nil {
 				return fmt.Errorf("read the handout: %w", err)
 			}
-			handout := string(text)
+			handout := tellScenes(filepath.Join(here.Root, filepath.Dir(stage.Handout)), string(text))
 			if !answers {
 				if handout, err = hint.Fold(stage.ID, handout); err != nil {
 					return fmt.Errorf("%s: %w", stage.Handout, err)
@@ -55,6 +57,23 @@ On a terminal the text opens in $PAGER, or in less.`,
 	}
 	command.Flags().BoolVar(&answers, "answers", false, "show the answers and all hints, too")
 	register(command)
+}
+
+// scenePicture matches the still picture of a scene: its path, and its stage.
+var scenePicture = regexp.MustCompile(`!\[.*\]\((scenes/(\w+)-.*\.svg)\)`)
+
+// tellScenes replaces the pictures of a handout's scenes by their sentences.
+func tellScenes(dir, handout string) string {
+	return scenePicture.ReplaceAllStringFunc(handout, func(link string) string {
+		m := scenePicture.FindStringSubmatch(link)
+		picture, _ := os.ReadFile(filepath.Join(dir, m[1]))
+		figure, ok := scene.Read(picture)
+		if !ok {
+			return link
+		}
+		return fmt.Sprintf("**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.\n\n%s",
+			figure.Title, m[2], strings.Join(figure.Story(), "\n\n"))
+	})
 }
 
 // page shows a long text in the reader's pager. Without a terminal or a pager it prints the text.

@@ -65,22 +65,23 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 // buildStudy builds the program that serves a request, and returns its path. For real processes it also builds r.Server.
 func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
 	if !r.Real {
-		return buildProgram(cmd, "./labs/study/virtual", "study")
+		return buildProgram(cmd, "", "./labs/study/virtual", "study")
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "The first build takes a few minutes. Then each comparison takes about 15 seconds.")
-	if r.Server, err = buildProgram(cmd, "./kv", "kv"); err != nil {
+	if r.Server, err = buildProgram(cmd, "", "./kv", "kv"); err != nil {
 		return "", err
 	}
-	return buildProgram(cmd, "./labs/study/real", "study-real")
+	return buildProgram(cmd, "", "./labs/study/real", "study-real")
 }
 
-// buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not completed come from the reference.
-func buildProgram(cmd *cobra.Command, pkg, name string) (string, error) {
+// buildProgram builds a package as bin/NAME, and returns the path. Stages that a learner has not
+// completed come from the reference, except for the given one, if any.
+func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
 	here, err := workspace.Find(".")
 	if err != nil {
 		return "", err
 	}
-	changes, err := here.Overlay("")
+	changes, err := here.Overlay(stage)
 	if err != nil {
 		return "", err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,7 @@ import (
 // delivers them.
 //
 //	cluster N [switch ...]       start voters 1 to N; switches: no-prevote no-checkquorum eager-commit lease linear
-//	                             window=N apply-bytes=N
+//	                             window=N apply-bytes=N message-bytes=N
 //	join ID                      start a node with an empty log and no configuration
 //	log ID TERM ...              restart a node whose log has entries of these terms
 //	campaign ID | tick ID|all N | propose ID TEXT ... | read ID REQUEST | transfer ID TO
@@ -62,14 +63,35 @@ func RunScript(text string) string {
 			b.WriteString(line + "\n")
 		case strings.HasPrefix(line, "> "):
 			b.WriteString(line + "\n")
-			s.out = nil
-			s.command(strings.Fields(line[2:]))
-			for _, o := range s.out {
+			for _, o := range s.Do(line[2:]) {
 				b.WriteString("  " + o + "\n")
 			}
 		}
 	}
 	return b.String()
+}
+
+// Do runs a command, and returns its output. The zero Script is ready for the command cluster.
+func (s *Script) Do(command string) []string {
+	s.out = nil
+	s.command(strings.Fields(command))
+	return s.out
+}
+
+// ScriptNode is what a figure shows of a node.
+type ScriptNode struct {
+	ID   uint64
+	Node *raft.RawNode // nil while the node is down
+	Disk raft.Storage
+	Cut  bool
+}
+
+// Nodes returns the nodes in the order in which they have joined.
+func (s *Script) Nodes() (nodes []ScriptNode) {
+	for _, n := range s.nodes {
+		nodes = append(nodes, ScriptNode{n.id, n.rn, scriptDisk{n.disk, n}, slices.Contains(s.cut, n.id)})
+	}
+	return nodes
 }
 
 func (s *Script) printf(format string, args ...any) {
@@ -124,6 +146,8 @@ func (s *Script) startCluster(n uint64, switches []string) {
 			s.opts.ReadMode = raft.ReadLease
 		case "window":
 			s.opts.MaxInflightMessages = int(number(value))
+		case "message-bytes":
+			s.opts.MaxMessageBytes = number(value)
 		case "apply-bytes":
 			s.opts.MaxApplyBytes = number(value)
 		default:
@@ -280,7 +304,10 @@ func (s *Script) compact(n *scriptNode, index uint64) {
 // handleReadies processes the Readies of all nodes.
 func (s *Script) handleReadies() {
 	for _, n := range s.nodes {
-		for n.rn != nil && n.rn.HasReady() {
+		for i := 0; n.rn != nil && n.rn.HasReady(); i++ {
+			if i == 1000 {
+				panic(fmt.Sprintf("node %d has one Ready after the other, without any input", n.id))
+			}
 			s.handleReady(n)
 		}
 	}

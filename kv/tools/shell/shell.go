@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"tinykv/kv/client"
@@ -164,6 +165,19 @@ func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
 		return nil
 	}
 	return err
+}
+
+// RunSession is RunOnce for several lines. It stops at the first error.
+func (s *Shell) RunSession(ctx context.Context, lines string) error {
+	defer s.rollback()
+	for _, line := range strings.Split(lines, "\n") {
+		if err := s.RunLine(ctx, line); errors.Is(err, errQuit) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *Shell) write(res result) error {

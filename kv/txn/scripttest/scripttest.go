@@ -90,7 +90,8 @@ func parseTS(s string) (uint64, error) {
 	return n, err
 }
 
-func printTS(ts uint64) string {
+// FormatTS returns a timestamp as a result has it: a small number, or a time and a counter.
+func FormatTS(ts uint64) string {
 	switch millis, logical := ts>>18, ts&(1<<18-1); {
 	case millis == 0:
 		return strconv.FormatUint(ts, 10)
@@ -299,11 +300,11 @@ func (s *Store) records(snap engine.Snapshot, userKey string) string {
 	key := mvcc.NewKey([]byte(userKey))
 	end := mvcc.Key(key.At(0))
 	require.NoError(s.t, mvcc.WalkLocks(snap, key, end, func(_ mvcc.Key, l *mvcc.Lock) (bool, error) {
-		records = append(records, fmt.Sprintf("locked:%v@%s", l.Kind, printTS(l.StartTS)))
+		records = append(records, fmt.Sprintf("locked:%v@%s", l.Kind, FormatTS(l.StartTS)))
 		return true, nil
 	}))
 	require.NoError(s.t, mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
-		record := fmt.Sprintf("%s:%v@%s", printTS(v.CommitTS), v.Kind, printTS(v.StartTS))
+		record := fmt.Sprintf("%s:%v@%s", FormatTS(v.CommitTS), v.Kind, FormatTS(v.StartTS))
 		if v.OverlappedRollback {
 			record += "+rollback"
 		}
@@ -352,9 +353,9 @@ func PrewrittenText(p txn.Prewritten) string {
 	case len(p.Locked) > 0:
 		return locksText(p.Locked)
 	case p.MinCommitTS > 0:
-		return "ok, commits at " + printTS(p.MinCommitTS)
+		return "ok, commits at " + FormatTS(p.MinCommitTS)
 	case p.OnePCCommitTS > 0:
-		return "committed at " + printTS(p.OnePCCommitTS)
+		return "committed at " + FormatTS(p.OnePCCommitTS)
 	}
 	return "ok"
 }
@@ -372,9 +373,9 @@ func StatusText(status txn.Status) string {
 	text := "rolled back"
 	switch {
 	case status.Lock != nil:
-		text = "locked, min-commit " + printTS(status.Lock.MinCommitTS)
+		text = "locked, min-commit " + FormatTS(status.Lock.MinCommitTS)
 	case status.CommitTS > 0:
-		text = "committed at " + printTS(status.CommitTS)
+		text = "committed at " + FormatTS(status.CommitTS)
 	}
 	actions := []string{"", "TTLExpireRollback", "LockNotExistRollback", "MinCommitTSPushed", "TTLExpirePessimisticRollback",
 		"LockNotExistDoNothing"}
@@ -387,7 +388,7 @@ func SecondariesText(status txn.SecondaryStatus) string {
 	case len(status.Locks) > 0:
 		return locksText(status.Locks)
 	case status.CommitTS > 0:
-		return "committed at " + printTS(status.CommitTS)
+		return "committed at " + FormatTS(status.CommitTS)
 	}
 	return "rolled back"
 }
@@ -396,7 +397,7 @@ func lockedText(locked []txn.LockedKey) string {
 	texts := []string{}
 	for _, l := range locked {
 		if l.ConflictTS > 0 {
-			texts = append(texts, "conflict "+printTS(l.ConflictTS))
+			texts = append(texts, "conflict "+FormatTS(l.ConflictTS))
 		}
 		switch {
 		case !l.Found:
@@ -421,17 +422,17 @@ func ErrorText(err error) string {
 	)
 	switch {
 	case errors.As(err, &locked):
-		return "KeyIsLocked(" + printTS(locked.Lock.StartTS) + ")"
+		return "KeyIsLocked(" + FormatTS(locked.Lock.StartTS) + ")"
 	case errors.As(err, &conflict):
 		reasons := map[txn.ConflictReason]string{txn.Optimistic: "Optimistic", txn.PessimisticRetry: "PessimisticRetry",
 			txn.SelfRolledBack: "SelfRolledBack", txn.RCCheckTS: "RCCheckTS", txn.LazyUniquenessCheck: "LazyUniquenessCheck"}
-		return fmt.Sprintf("WriteConflict(%s, %s)", reasons[conflict.Reason], printTS(conflict.ConflictCommitTS))
+		return fmt.Sprintf("WriteConflict(%s, %s)", reasons[conflict.Reason], FormatTS(conflict.ConflictCommitTS))
 	case errors.As(err, &committed):
-		return "Committed(" + printTS(committed.CommitTS) + ")"
+		return "Committed(" + FormatTS(committed.CommitTS) + ")"
 	case errors.As(err, &expired):
-		return "CommitTSExpired(" + printTS(expired.MinCommitTS) + ")"
+		return "CommitTSExpired(" + FormatTS(expired.MinCommitTS) + ")"
 	case errors.As(err, &assertion):
-		return fmt.Sprintf("AssertionFailed(%s, %s)", printTS(assertion.ExistingStartTS), printTS(assertion.ExistingCommitTS))
+		return fmt.Sprintf("AssertionFailed(%s, %s)", FormatTS(assertion.ExistingStartTS), FormatTS(assertion.ExistingCommitTS))
 	case Typed(err) != nil:
 		return strings.TrimSuffix(reflect.TypeOf(Typed(err)).Elem().Name(), "Error")
 	}

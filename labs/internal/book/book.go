@@ -21,6 +21,7 @@ import (
 
 	"tinykv/doc/style"
 	"tinykv/labs/course"
+	"tinykv/labs/scene"
 )
 
 var (
@@ -76,7 +77,7 @@ type builder struct {
 // every dead link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}}
-	b.out["style.css"], b.out["script.js"] = []byte(style.CSS+ownStyle), []byte(script)
+	b.out["style.css"], b.out["script.js"] = []byte(style.CSS+ownStyle+scene.CSS), []byte(script+scene.JS)
 	chapters, err := b.chapters()
 	if err != nil {
 		return nil, err

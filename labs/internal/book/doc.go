@@ -3,6 +3,7 @@
 //	README.md, doc/*.md, handouts ──goldmark──► pages with menu, search, next and previous
 //	source files that pages link to ──chroma──► pages with line numbers
 //	text diagrams                   ──────────► drawings (SVG)
+//	still pictures of scenes        ──────────► figures that the reader steps through (package scene)
 //
 // Invariants:
 //

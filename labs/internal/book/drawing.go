@@ -5,6 +5,7 @@ package book
 import (
 	"fmt"
 	"html"
+	"regexp"
 	"strings"
 )
 
@@ -33,10 +34,13 @@ var strokes = map[rune]int{
 // arrowheads maps each arrow character to its direction.
 var arrowheads = map[rune]int{'►': right, '▶': right, '◄': left, '◀': left, '▲': up, '▼': down}
 
-// isDiagram reports whether a block of text is drawn: it contains a box-drawing character.
+// isDiagram reports whether a block of text is drawn: it contains a box-drawing character, and is no
+// transcript of a shell.
 func isDiagram(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { return strokes[r] != 0 })
+	return strings.ContainsFunc(text, func(r rune) bool { return strokes[r] != 0 }) && !prompt.MatchString(text)
 }
+
+var prompt = regexp.MustCompile(`(?m)^(\w+>|\$) `)
 
 // draw returns the diagram as an SVG element. Its colours are those of the surrounding text. It may shrink by a fifth to fit.
 func draw(text string) string {

@@ -20,6 +20,8 @@ import (
 	gmhtml "github.com/yuin/goldmark/renderer/html"
 	gmtext "github.com/yuin/goldmark/text"
 	"github.com/yuin/goldmark/util"
+
+	"tinykv/labs/scene"
 )
 
 // markdown converts pages. Raw HTML is allowed, because the pages are ours: they fold hints with <details>.
@@ -58,7 +60,18 @@ func (b *builder) render(c chapter, l language) (string, []entry, error) {
 	if err := markdown.Renderer().Render(&out, text, doc); err != nil {
 		return "", nil, err
 	}
-	return out.String(), sections(doc, text, c), nil
+	return lonePicture.ReplaceAllStringFunc(out.String(), b.figure), sections(doc, text, c), nil
+}
+
+// lonePicture matches a paragraph that is only a picture, and its path within the site.
+var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`)
+
+// figure replaces the still picture of a scene by the figure that the reader steps through.
+func (b *builder) figure(paragraph string) string {
+	if f, ok := scene.Read(b.out[lonePicture.FindStringSubmatch(paragraph)[1]]); ok {
+		return f.HTML()
+	}
+	return paragraph
 }
 
 // target returns where a link of a page leads within the site. Links to other sites stay as they are.

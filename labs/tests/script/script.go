@@ -3,15 +3,21 @@
 //	prewrite 10 a=1      -> ok
 //	get 20 a             -> KeyIsLocked(10)
 //
-// Package scripttest defines the commands. A failure shows the lines up to the first one with an unexpected result.
+// Package scripttest defines the commands. A failure shows the lines up to the first one with an unexpected result,
+// and names a page that draws them.
 package script
 
 import (
 	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/scene"
+	"tinykv/labs/scene/keys"
 	"tinykv/labs/tests/explain"
 )
 
@@ -19,7 +25,7 @@ import (
 func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := explain.History{T: t, Rule: rule}
-	s := scripttest.New(t)
+	s, done := scripttest.New(t), ""
 	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file instead of the test.
 	for _, line := range strings.Split(script, "\n") {
 		line = strings.TrimSpace(line)
@@ -30,6 +36,25 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 		command, want = strings.Join(strings.Fields(command), " "), strings.TrimSpace(want)
 		h.Logf("%s", command)
 		got := s.Do(command)
+		done += "> client: " + command + "\n"
+		if got != want {
+			h.Notes = draw(t, done, fmt.Sprintf("%s\nexpected: %s\ngot: %s", rule.Headline(), want, got))
+		}
 		h.Check(got == want, cmp.Or(want, "nothing"), "%s", cmp.Or(got, "nothing"))
 	}
+}
+
+// draw plays the commands again, and writes a page that opens at the last one. It returns the note that names the page.
+func draw(t *testing.T, commands, failure string) (notes []string) {
+	script, _ := scene.Parse(commands) // each line is a command
+	player := keys.New(t)
+	steps := script.Play(player, "")
+	last := len(steps) - 1
+	steps[last].Failure = failure
+	page := scene.Page("a failed test", scene.Figure{Title: t.Name(), Legend: player.Legend(), Steps: steps, First: last})
+	file := filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-")+".html")
+	if os.MkdirAll(filepath.Dir(file), 0o755) != nil || os.WriteFile(file, page, 0o644) != nil {
+		return nil // the failure is useful without the page
+	}
+	return []string{"page: " + file}
 }

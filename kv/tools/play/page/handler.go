@@ -20,7 +20,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
-//go:embed index.html style.css script.js
+//go:embed index.html style.css script.js transactions.js
 var files embed.FS
 
 const (
@@ -52,8 +52,8 @@ type Config struct {
 	Cluster   Cluster
 	Scheduler Scheduler
 	Health    func(ctx context.Context) (scheduler.Health, error)
-	// Run runs a line of the shell and returns what it prints. Several calls may run at once.
-	Run func(ctx context.Context, line string) (output string, err error)
+	// Run runs lines of the shell as one session, and returns what they print. Several calls may run at once.
+	Run func(ctx context.Context, lines string) (output string, err error)
 }
 
 // New returns the handler of the page.

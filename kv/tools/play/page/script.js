@@ -307,7 +307,7 @@ async function send(line) {
 }
 
 async function run(line) {
-  const entry = log("command", line);
+  const entry = log("command", line.replaceAll("\n", "; "));
   const { output, error } = await send(line);
   if (output.trim()) entry.append(make("pre", "", output.trimEnd()));
   if (error) entry.append(make("div", "error", error));
@@ -332,7 +332,7 @@ const steps = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRi
 
 document.addEventListener("keydown", (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
-  if (event.target === $("line")) {
+  if (event.target.matches("#line, .account input")) {
     if (event.key === "Escape") select(selected.region, selected.store);
     return;
   }

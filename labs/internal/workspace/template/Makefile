@@ -15,7 +15,7 @@ export GO111MODULE = on
 export GOFLAGS := $(filter-out -trimpath -mod=%,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help play sql unit debug test status read book watch study soak replay hunt hint outline solution catchup update \
+.PHONY: help play sql unit debug test status read book watch study soak replay scenes hunt hint outline solution catchup update \
 	overlay raftkv balance labs FORCE
 
 help:
@@ -51,6 +51,9 @@ book: labs ## read the guide and the handouts in a browser | ADDR=127.0.0.1:8081
 
 hint: labs ## a nudge: make hint STAGE={{.First.ID}}, then STAGE={{.First.ID}}.1 | TIER=2
 	@$(call need,hint STAGE={{.First.ID}}) $(LABS) hint $(STAGE) $(if $(TIER),--tier $(TIER))
+
+scenes: labs ## the handout's figures on your code: make scenes STAGE=2ab | FILE=mine.txt
+	@$(if $(FILE),,$(call need,scenes STAGE=2ab)) $(LABS) scenes '$(or $(FILE),$(STAGE))'
 
 watch: labs ## grade a stage whenever you save: make watch STAGE={{.First.ID}}
 	@$(call need,watch STAGE={{.First.ID}}) $(LABS) watch $(STAGE)

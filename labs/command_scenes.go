@@ -1,0 +1,66 @@
+// labs scenes: runs the scenes of a stage on the learner's code.
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/workspace"
+)
+
+func init() {
+	register(&cobra.Command{
+		Use:   "scenes STAGE|FILE",
+		Short: "Run the figures of a handout on your code",
+		Long: `Run the scenes of a stage on your code, and show the first step at which each differs from the reference. The command
+also writes a page on which you can step through them. It compares states and answers, not messages. The exit status is 1 if a step
+differs.
+
+A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
+		Example: "  labs scenes 2ab\n  labs scenes mine.txt",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			here, err := workspace.Find(".")
+			if err != nil {
+				return err
+			}
+			stage, scripts := "", args
+			if _, ok := course.ByID(args[0]); ok {
+				stage = args[0]
+				names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+stage+"-*.txt") // the pattern is valid
+				scripts = nil
+				for _, name := range names {
+					scripts = append(scripts, filepath.Join(here.Root, name))
+				}
+			} else if _, err := os.Stat(args[0]); err != nil {
+				return fmt.Errorf("%s is neither a stage nor a file: make status lists all stages", args[0])
+			} else if stage, err = here.Current(); err != nil {
+				return err
+			}
+			if len(scripts) == 0 {
+				return fmt.Errorf("stage %s has no scenes: those of projects 2, 3, 4 and 6 have", stage)
+			}
+			program, err := buildProgram(cmd, stage, "./labs/scene/play", "scenes")
+			if err != nil {
+				return err
+			}
+			name := strings.TrimSuffix(filepath.Base(args[0]), ".txt")
+			page := filepath.Join(filepath.Dir(program), "scenes-"+name+".html")
+			run := exec.CommandContext(cmd.Context(), program, append([]string{page}, scripts...)...)
+			run.Stdout, run.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
+				return errSilent
+			}
+			return err
+		},
+	})
+}

@@ -1,0 +1,23 @@
+// Package scene turns short scripts into figures that a reader steps through. Nothing is drawn by
+// hand: a Player runs each command on the real code, and reports the messages and the state.
+//
+//	labs/handouts/scenes/NAME.txt ── Parse ──► Script ── Play ──► steps ──► Figure
+//	Figure ── SVG ──► NAME.svg: one step as a still picture, and all steps as data ── Read ──► Figure
+//	Figure ── HTML ─► the book, and the page of make scenes
+//
+// A script has the form of the scripts of package rafttest. A line that begins with > is a command.
+// Lines that begin with # are the sentence of a step, which lasts until the next sentence.
+//
+//	title: A split vote
+//	player: raft           the notation of the commands: see the program in directory play
+//	hide: Heartbeat|Vote   leaves out the messages that match, until the next such line
+//	wrong: 2aa/NAME WHAT   the following steps run on that mutant; WHAT says what it does wrong
+//	right:                 the following steps run on the reference, instead of the wrong ones
+//
+// Invariants:
+//
+//  1. The same script and the same code give the same bytes.
+//  2. A figure shows behaviour only, so a learner may see it before solving the stage.
+//  3. Two runs are compared by their rows. Correct programs may send different messages.
+//  4. The package imports nothing of the product, so it works while a learner's code doesn't.
+package scene

@@ -1,0 +1,163 @@
+// Figure: what a run has shown, step by step.
+
+package scene
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Figure is a list of steps. It may fork: after the common steps come those of one program, and then
+// those of another one.
+type Figure struct {
+	Title  string
+	Legend []Box
+	Steps  []Step
+	First  int `json:"-"` // the index of the step at which the figure opens
+}
+
+// Step is a sentence, the messages that it is about, and the state after them.
+type Step struct {
+	Number   int // counted from 1; both branches of a fork continue the common steps
+	Sentence string
+	Program  string    `json:",omitzero"` // which program runs this branch; empty in common steps
+	Wrong    bool      `json:",omitzero"` // that program is not the reference
+	Failure  string    `json:",omitzero"` // why the run has ended here
+	Messages []Message `json:",omitzero"`
+	State
+
+	against *State // highlights show the differences from this state; nil means the step before
+}
+
+// State is a row for each node, store, key or client.
+type State struct {
+	Rows []Row
+	Axis []Label `json:",omitzero"`
+}
+
+// Label is a text above the rows. X is in columns: 2.5 is the middle of column 2.
+type Label struct {
+	X    float64
+	Text string
+}
+
+// Row is a node, a store, a key or a client.
+type Row struct {
+	Name  string
+	Role  string `json:",omitzero"`
+	Term  uint64 `json:",omitzero"`
+	Fault string `json:",omitzero"` // such as "down"
+	Boxes []Box  `json:",omitzero"`
+	Note  string `json:",omitzero"`
+}
+
+// Box is an entry, a region, a version or a lock. It covers the columns from From up to, but not
+// including, To.
+type Box struct {
+	From, To int
+	Lines    []string
+	Look     Look
+	Colour   uint64 // a term, or the id of a region. The lines must say it, too
+	Place    string `json:",omitzero"` // From and To in words, unless the lines say it
+}
+
+// Look is how a box is drawn. Looks differ in more than colour.
+type Look string
+
+// The looks of a box.
+const (
+	Filled   Look = "filled"
+	Outlined Look = "outlined"
+	Dashed   Look = "dashed"
+	Faint    Look = "faint"
+)
+
+// Message travels between two rows. If From equals To, it is something that this row does.
+type Message struct {
+	From, To, Text string
+	Fate           string `json:",omitzero"` // "lost" or "delayed", unless it arrives
+}
+
+func (b Box) equal(other Box) bool {
+	return b.From == other.From && b.Place == other.Place && b.Look == other.Look && slices.Equal(b.Lines, other.Lines)
+}
+
+func (r Row) equal(other Row) bool {
+	return r.Role == other.Role && r.Term == other.Term && r.Fault == other.Fault && r.Note == other.Note &&
+		slices.EqualFunc(r.Boxes, other.Boxes, Box.equal)
+}
+
+// row returns the row with this name, or one that has nothing but the name.
+func (s State) row(name string) Row {
+	if i := slices.IndexFunc(s.Rows, func(r Row) bool { return r.Name == name }); i >= 0 {
+		return s.Rows[i]
+	}
+	return Row{Name: name}
+}
+
+// describe returns a row in words, without the boxes that the other row has too.
+func (f Figure) describe(r, other Row) string {
+	parts := []string{r.Role, r.Fault}
+	if r.Term > 0 {
+		parts = append(parts, fmt.Sprint("term ", r.Term))
+	}
+	for _, b := range r.Boxes {
+		if slices.ContainsFunc(other.Boxes, b.equal) {
+			continue
+		}
+		lines := append(slices.Clone(b.Lines), b.Place)
+		if i := slices.IndexFunc(f.Legend, func(l Box) bool { return l.Look == b.Look }); i >= 0 {
+			lines = append(lines, f.Legend[i].Lines[0])
+		}
+		parts = append(parts, "["+join(lines, ", ")+"]")
+	}
+	return join(append(parts, r.Note), "; ")
+}
+
+// join joins the parts that are not empty.
+func join(parts []string, separator string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), separator)
+}
+
+// Compare compares a learner's run with the reference's steps in f. If a step differs, the returned
+// figure forks at the first such step, and the text describes the difference. Otherwise the figure
+// is the learner's run, and the text is empty.
+func (f Figure) Compare(run []Step) (Figure, string) {
+	reference := slices.DeleteFunc(slices.Clone(f.Steps), func(s Step) bool { return s.Wrong })
+	f.Steps = nil
+	for i, got := range run[:min(len(run), len(reference))] {
+		want := reference[i]
+		var lines []string
+		for _, row := range want.Rows {
+			if own := got.row(row.Name); got.Failure == "" && !own.equal(row) {
+				lines = append(lines, row.Name+", your code:  "+cmp.Or(f.describe(own, row), "lacks it"),
+					row.Name+", reference:  "+cmp.Or(f.describe(row, own), "lacks it"))
+			}
+		}
+		difference := join(append(lines, got.Failure), "\n")
+		if difference == "" {
+			f.Steps = append(f.Steps, got)
+			continue
+		}
+		got.Program, got.Wrong, got.against = "Your code. The marks show what differs from the reference", true, &want.State
+		want.Program, want.against = "The reference. The marks show what differs from your code", &got.State
+		f.Steps, f.First = append(f.Steps, got, want), i
+		return f, fmt.Sprintf("step %d: %s\n%s", got.Number, got.Sentence, difference)
+	}
+	return f, ""
+}
+
+// before returns the state with which step i is compared.
+func (f Figure) before(i int) State {
+	if against := f.Steps[i].against; against != nil {
+		return *against
+	}
+	for _, s := range slices.Backward(f.Steps[:i]) {
+		if s.Number < f.Steps[i].Number {
+			return s.State
+		}
+	}
+	return f.Steps[i].State
+}

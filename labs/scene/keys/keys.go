@@ -1,0 +1,207 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"tinykv/kv/txn/lockwait"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/scene"
+)
+
+// Player implements scene.Player.
+type Player struct {
+	Store *scripttest.Store
+
+	clients  []*client
+	keys     map[string]bool
+	queue    *lockwait.Queue
+	requests []request // that have waited; the id in the queue is the index plus 1
+	sent     []scene.Message
+}
+
+type client struct {
+	name    string
+	dead    bool
+	results []string
+	shown   bool // the next result replaces the earlier ones
+}
+
+type request struct{ client, command string }
+
+// New returns a player with an empty store.
+func New(t testing.TB) *Player {
+	p := &Player{Store: scripttest.New(t), keys: map[string]bool{}, queue: lockwait.New()}
+	p.Store.Quick = true
+	return p
+}
+
+// Do implements scene.Player.
+func (p *Player) Do(line string) []scene.Message {
+	p.sent = nil
+	name, command, named := strings.Cut(line, ": ")
+	switch {
+	case !named:
+		p.run(request{command: line})
+	case command == "dies":
+		p.client(name).dead = true
+		p.sent = []scene.Message{{From: name, To: name, Text: "dies"}}
+	default:
+		for _, key := range p.keysOf(command) {
+			p.sent = append(p.sent, scene.Message{From: name, To: "key " + key, Text: command})
+		}
+		p.run(request{name, command})
+	}
+	return p.sent
+}
+
+// keysOf returns the keys that a command names, or all keys if it names none.
+func (p *Player) keysOf(command string) (keys []string) {
+	for _, word := range strings.Fields(command)[1:] {
+		key, _, _ := strings.Cut(strings.TrimLeft(word, "-=+!"), "=")
+		if key = strings.TrimSuffix(key, "?"); !strings.HasPrefix(word, "--") && key >= "A" && key != "latest" {
+			keys, p.keys[key] = append(keys, key), true
+		}
+	}
+	if keys == nil {
+		return slices.Sorted(maps.Keys(p.keys))
+	}
+	return keys
+}
+
+// run runs a request and answers it, unless it waits. Then it wakes the requests for free keys.
+func (p *Player) run(r request) {
+	keys, words := p.keysOf(r.command), strings.Fields(r.command)
+	result, waits := cmp.Or(p.Store.Do(r.command), "nothing"), false
+	if words[0] == "lock" && len(keys) == 1 && strings.HasPrefix(result, "KeyIsLocked") {
+		p.requests = append(p.requests, r)
+		w := lockwait.Wait{ID: uint64(len(p.requests)), Key: []byte(keys[0]), LockedBy: p.lock(keys[0]).StartTS}
+		w.StartTS, _ = strconv.ParseUint(words[1], 10, 64)
+		if result, waits = "Deadlock", p.queue.Add(w) == nil; waits {
+			result = fmt.Sprint("waits for ", w.LockedBy)
+		}
+	}
+	if r.client != "" {
+		p.Tell(r.client, strings.Join(append([]string{words[0]}, keys...), " ")+" → "+result)
+		for _, key := range keys {
+			to := map[bool]string{false: r.client, true: "key " + key}[waits]
+			p.sent = append(p.sent, scene.Message{From: "key " + key, To: to, Text: result})
+		}
+	}
+	for _, key := range keys {
+		if p.lock(key) != nil {
+			continue
+		}
+		if id, ok := p.queue.Released([]byte(key)); ok {
+			p.queue.Remove(id)
+			p.run(p.requests[id-1])
+		}
+	}
+}
+
+func (p *Player) client(name string) *client {
+	i := slices.IndexFunc(p.clients, func(c *client) bool { return c.name == name })
+	if i < 0 {
+		i, p.clients = len(p.clients), append(p.clients, &client{name: name})
+	}
+	return p.clients[i]
+}
+
+// Tell shows a result in the row of a client.
+func (p *Player) Tell(name, result string) {
+	c := p.client(name)
+	if c.shown {
+		c.results, c.shown = nil, false
+	}
+	c.results = append(c.results, result)
+}
+
+// records returns the lock of a key, and its versions from the newest on.
+func (p *Player) records(name string) (lock *mvcc.Lock, versions []mvcc.Version) {
+	snap, err := p.Store.Engine.Snapshot()
+	must(err)
+	defer snap.Close()
+	key := mvcc.NewKey([]byte(name))
+	end := mvcc.Key(key.At(0))
+	must(mvcc.WalkLocks(snap, key, end, func(_ mvcc.Key, l *mvcc.Lock) (bool, error) {
+		lock = l
+		return true, nil
+	}))
+	must(mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
+		v.ShortValue = slices.Clone(v.ShortValue)
+		versions = append(versions, v)
+		return true, nil
+	}))
+	return lock, versions
+}
+
+func (p *Player) lock(key string) *mvcc.Lock {
+	lock, _ := p.records(key)
+	return lock
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// State implements scene.Player. The versions of a key are in the order of their commits, and its lock is the last box.
+func (p *Player) State() (s scene.State) {
+	for _, c := range p.clients {
+		row := scene.Row{Name: c.name, Note: strings.Join(c.results, "; ")}
+		if c.shown = true; c.dead {
+			row.Fault = "dead"
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	for _, key := range slices.Sorted(maps.Keys(p.keys)) {
+		row := scene.Row{Name: "key " + key}
+		add := func(look scene.Look, colour uint64, lines ...string) {
+			n := len(row.Boxes)
+			row.Boxes = append(row.Boxes, scene.Box{From: n, To: n + 1, Lines: lines, Look: look, Colour: colour})
+		}
+		lock, versions := p.records(key)
+		for _, v := range slices.Backward(versions) {
+			value, start := valueOf(v.Kind, v.ShortValue), "start "+scripttest.FormatTS(v.StartTS)
+			if v.Kind == mvcc.KindRollback {
+				add(scene.Faint, 1, value, start)
+			} else {
+				add(scene.Filled, 1, value, start, "commit "+scripttest.FormatTS(v.CommitTS))
+			}
+		}
+		if lock != nil {
+			add(scene.Dashed, 2, valueOf(lock.Kind, lock.ShortValue), "start "+scripttest.FormatTS(lock.StartTS),
+				"primary "+string(lock.Primary))
+		}
+		for _, w := range p.queue.Waits() {
+			if string(w.Key) == key {
+				row.Note += fmt.Sprintf("%s waits. ", p.requests[w.ID-1].client)
+			}
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+func valueOf(kind mvcc.Kind, value []byte) string {
+	if kind == mvcc.KindPut && value != nil {
+		return string(value)
+	}
+	return strings.Fields(kind.String())[0]
+}
+
+// Legend implements scene.Player.
+func (*Player) Legend() []scene.Box {
+	return []scene.Box{
+		{Look: scene.Filled, Colour: 1, Lines: []string{"version"}},
+		{Look: scene.Dashed, Colour: 2, Lines: []string{"lock"}},
+		{Look: scene.Faint, Lines: []string{"rollback record"}},
+	}
+}

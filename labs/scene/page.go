@@ -1,0 +1,149 @@
+// A figure as a still picture, as a part of a page, and as a page of its own.
+
+package scene
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"tinykv/doc/style"
+)
+
+var (
+	//go:embed drawing.css
+	drawingStyle string
+	//go:embed page.css
+	pageStyle string
+
+	// CSS is what a page with figures needs after the rules of package style.
+	CSS = drawingStyle + pageStyle
+	// JS makes the figures of a page step. It must run after the page has them.
+	//
+	//go:embed page.js
+	JS string
+)
+
+// HTML returns the figure with all its steps, and the buttons that choose one.
+func (f Figure) HTML() string {
+	l := newLayout(f)
+	var frames, sentences, buttons canvas
+	for i, step := range f.Steps {
+		var state, messages canvas
+		height := l.state(&state, i)
+		l.messages(&messages, i, l.arrowsHeight)
+		var rows, sent []string
+		for _, r := range step.Rows {
+			rows = append(rows, r.Name+": "+f.describe(r, Row{}))
+		}
+		for _, m := range step.Messages {
+			sent = append(sent, fmt.Sprintf("%s to %s: %s %s", m.From, m.To, m.Text, m.Fate))
+		}
+		const panel = `<svg class="panel" viewBox="0 0 %v %v" role="img" aria-label="%v">`
+		frames.add(`<div class="frame">`+panel, panelWidth, height, strings.Join(rows, ". "))
+		frames.WriteString(state.String())
+		frames.add(`</svg>`+panel, panelWidth, l.arrowsHeight, "Messages. "+strings.Join(sent, ". "))
+		frames.WriteString(messages.String() + `</svg></div>`)
+
+		branch := step.branch()
+		sentences.add(`<p class="%v"><b>%v</b><span>%v</span><code>%v</code></p>`,
+			branch, step.Program, step.Sentence, step.Failure)
+		buttons.add(`<button class="%v" style="grid-column:%v" aria-label="Step %v. %v">%v</button>`,
+			branch, step.Number, step.Number, step.Program, step.Number)
+	}
+	var c canvas
+	c.add(`<figure class="scene" tabindex="0" data-first="%v"><figcaption>%v</figcaption>`, f.First, f.Title)
+	c.WriteString(`<div class="frames">` + frames.String() + `</div><div class="controls">` +
+		`<div class="sentences" aria-live="polite">` + sentences.String() + `</div>` +
+		`<button class="back">← Back</button><div class="steps">` + buttons.String() + `</div>` +
+		`<button class="next">Next →</button></div></figure>`)
+	return c.String()
+}
+
+func (s Step) branch() string {
+	switch {
+	case s.Wrong:
+		return "wrong"
+	case s.Program != "":
+		return "right"
+	}
+	return "common"
+}
+
+// Page returns a page with these figures, which needs no other file.
+func Page(title string, figures ...Figure) []byte {
+	var c canvas
+	c.add(`<!doctype html><html lang="en"><meta charset="utf-8"><link rel="icon" href="data:,">`+
+		`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%v</title>`, title)
+	c.WriteString("<style>" + style.CSS + CSS + "main { max-width: 54rem; margin: auto; padding: 0 1.2rem; }</style>")
+	c.add(`<header><b class="brand">TinyKV</b>%v</header><main>`, title)
+	for _, f := range figures {
+		c.WriteString(f.HTML())
+	}
+	c.WriteString("</main><script>" + JS + "</script></html>\n")
+	return []byte(c.String())
+}
+
+// Story returns the sentences as lines of text. The name of a program comes before its first step.
+func (f Figure) Story() (lines []string) {
+	for i, step := range f.Steps {
+		if i > 0 && step.Program != f.Steps[i-1].Program {
+			lines = append(lines, step.Program+".")
+		}
+		lines = append(lines, fmt.Sprintf("%d. %s", step.Number, step.Sentence))
+	}
+	return lines
+}
+
+// SVG returns a still picture: the last step with messages, and the story. The picture also contains
+// the whole figure as data, for Read.
+func (f Figure) SVG() []byte {
+	const margin, width = 18.0, 2*panelWidth + 3*18
+	shown := 0
+	for i, step := range f.Steps {
+		if len(step.Messages) > 0 {
+			shown = i
+		}
+	}
+	l := newLayout(f)
+	var c canvas
+	c.text("heading", margin, 28, f.Title)
+	c.text("aside end", width-margin, 28, fmt.Sprintf("step %d; make book shows each step", f.Steps[shown].Number))
+	c.add("\n"+`<g transform="translate(%v 42)">`, margin)
+	y := max(l.state(&c, shown), 58+arrowHeight*float64(len(arrowsOf(f.Steps[shown].Messages))))
+	c.add("</g>\n"+`<g transform="translate(%v 42)">`, panelWidth+2*margin)
+	l.messages(&c, shown, y)
+	c.add("</g>\n")
+	y += 52
+	for _, sentence := range f.Story() {
+		class, indent := "story", 0.0
+		if sentence[0] > '9' {
+			class, y = "story name", y+6
+		}
+		for _, line := range wrap(sentence, (width-3*margin)*.9) { // this font is larger
+			y += 17
+			c.text(class, margin+indent, y, line)
+			indent = 16
+		}
+		y += 3
+	}
+	var svg canvas
+	svg.add(`<svg xmlns="http://www.w3.org/2000/svg" class="panel" width="%v" height="%v" viewBox="0 0 %v %v">`+"\n",
+		width, y+margin, width, y+margin)
+	variables, _, _ := strings.Cut(style.CSS, "* {")
+	svg.WriteString("<style>" + strings.Join(strings.Fields(variables+drawingStyle), " ") + "</style>\n")
+	svg.rect("behind", 0, 0, width, y+margin)
+	data, _ := json.Marshal(f) // it can't fail, and it escapes the characters of XML
+	data = bytes.ReplaceAll(data, []byte(`{"Number"`), []byte("\n"+`{"Number"`))
+	return slices.Concat([]byte(svg.String()+c.String()+"\n<metadata>"), data, []byte("</metadata></svg>\n"))
+}
+
+// Read returns the figure in a picture that SVG has made. ok is false for any other picture.
+func Read(svg []byte) (f Figure, ok bool) {
+	_, data, _ := bytes.Cut(svg, []byte("<metadata>"))
+	data, _, _ = bytes.Cut(data, []byte("</metadata>"))
+	return f, json.Unmarshal(data, &f) == nil && len(f.Steps) > 0
+}

@@ -1,0 +1,34 @@
+// Steps through the figures of a page: with the buttons, or with the arrow keys while a figure is in view.
+for (const figure of document.querySelectorAll(".scene")) {
+  const [frames, sentences, buttons] = [".frames", ".sentences", ".steps"].map((s) => [...figure.querySelector(s).children]);
+  const back = figure.querySelector(".back"), next = figure.querySelector(".next");
+  let shown;
+  const show = (i) => {
+    if (!frames[i]) return;
+    shown = i;
+    for (const list of [frames, sentences, buttons]) list.forEach((e, n) => e.classList.toggle("shown", n === i));
+    buttons.forEach((button, n) => { button.ariaCurrent = n === i; });
+    back.ariaDisabled = i === 0;
+    next.ariaDisabled = i === frames.length - 1;
+  };
+  buttons.forEach((button, i) => { button.tabIndex = -1; button.onclick = () => show(i); });
+  back.onclick = () => show(shown - 1);
+  next.onclick = () => show(shown + 1);
+  show(Number(figure.dataset.first));
+}
+
+// This listener captures, because the book turns its pages with the same keys.
+addEventListener("keydown", (event) => {
+  const button = { ArrowLeft: ".back", ArrowRight: ".next" }[event.key];
+  if (!button || event.target.matches("input") || event.ctrlKey || event.metaKey || event.altKey) return;
+  const inView = (figure) => {
+    const { top, bottom } = figure.getBoundingClientRect();
+    return Math.min(bottom, innerHeight) - Math.max(top, 0);
+  };
+  const figures = [...document.querySelectorAll(".scene")].filter((f) => inView(f) > 100).sort((a, b) => inView(b) - inView(a));
+  const figure = figures.find((f) => f.contains(event.target)) ?? figures[0];
+  if (!figure) return;
+  figure.querySelector(button).click();
+  event.preventDefault();
+  event.stopPropagation();
+}, true);

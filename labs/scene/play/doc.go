@@ -1,0 +1,12 @@
+// Command play runs scenes on the code with which it is built, and writes a page with their figures.
+// labs scenes builds it with a learner's code. Its test draws the figures of the handouts.
+//
+//	play PAGE SCRIPT...    compares each run with the figure beside its script, if there is one
+//
+// A script names one of these players. The comment of each type lists its commands.
+//
+//	raft           raftPlayer: the scripts of package rafttest
+//	logs, regions  storePlayer: a cluster of package storetest, in either view
+//	keys           clientPlayer: the scripts of package scripttest, and the client of package percolator
+//	6a, 6b         textbookRaft and textbookPercolator: any design of project 6, through its interface
+package main

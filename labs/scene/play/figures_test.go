@@ -1,0 +1,197 @@
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/labs/course"
+	"tinykv/labs/internal/mutant"
+	"tinykv/labs/internal/overlay"
+	"tinykv/labs/scene"
+)
+
+var update = flag.Bool("update", false, "draw the figures again, instead of comparing them")
+
+const (
+	root     = "../../.."
+	redraw   = "the figure no longer matches the code: run go test ./labs/scene/play -update, and read its sentences again"
+	maxSteps = 15
+)
+
+// typicalMistakes are mutants beside those that the scenes show. The scenes of their stages must find them.
+var typicalMistakes = []string{
+	"2ab/previous_is_not_checked", "2ab/heartbeats_and_appends_tell_no_commit",
+	"3bb/version_stays", "3bb/nobody_campaigns", "4b/lock_stays", "4b/version_at_the_start",
+}
+
+func scripts(t *testing.T, stage string) []string {
+	files, err := filepath.Glob(filepath.Join(root, "labs/handouts/scenes", stage+"-*.txt"))
+	require.NoError(t, err)
+	return files
+}
+
+func mustLoad(t *testing.T, file string) scene.Script {
+	script, _, err := load(file)
+	require.NoError(t, err)
+	return script
+}
+
+// wrongPrograms is this program, built once with all mutants that the tests need.
+var wrongPrograms struct {
+	sync.Once
+	path  string
+	names []string
+}
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "tinykv-scenes-")
+	must(err)
+	defer os.RemoveAll(dir)
+	wrongPrograms.path = filepath.Join(dir, "play")
+	m.Run()
+}
+
+// wrongProgram returns the command that runs this program with a mutant.
+func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
+	if testing.Short() {
+		t.Skip("builds wrong programs: run it without -short")
+	}
+	w := &wrongPrograms
+	w.Do(func() {
+		w.names = slices.Clone(typicalMistakes)
+		for _, file := range scripts(t, "*") {
+			if name := mustLoad(t, file).Mutant; name != "" && !slices.Contains(w.names, name) {
+				w.names = append(w.names, name)
+			}
+		}
+		var chosen []mutant.Entry
+		for _, name := range w.names {
+			chosen = append(chosen, findMutant(t, name))
+		}
+		tree, err := overlay.Read(root)
+		require.NoError(t, err)
+		changes, err := mutant.Combine(tree, chosen)
+		require.NoError(t, err)
+		mounted, err := overlay.Mount(root, changes)
+		require.NoError(t, err)
+		defer mounted.Close()
+		output, err := exec.Command("go", "build", "-trimpath", "-buildvcs=false", mounted.Flag(), "-o", w.path).CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	})
+	cmd := exec.Command(w.path, args...)
+	cmd.Env = append(os.Environ(), mutant.Selection(slices.Index(w.names, name)))
+	return cmd
+}
+
+func findMutant(t *testing.T, name string) mutant.Entry {
+	id, name, _ := strings.Cut(name, "/")
+	stage, _ := course.ByID(id)
+	corpus, err := mutant.Load(root, mutant.Mutants, stage)
+	require.NoError(t, err)
+	i := slices.IndexFunc(corpus, func(e mutant.Entry) bool { return e.Name == name })
+	require.GreaterOrEqual(t, i, 0, "a scene needs the mutant %s of stage %s", name, id)
+	return corpus[i]
+}
+
+// wrongSteps returns the steps of a script's wrong program. With -short they are those of the committed figure.
+func wrongSteps(t *testing.T, file string, script scene.Script) (steps []scene.Step) {
+	if testing.Short() {
+		picture, _ := os.ReadFile(pictureOf(file))
+		figure, ok := scene.Read(picture)
+		require.True(t, ok, redraw)
+		return slices.DeleteFunc(figure.Steps, func(s scene.Step) bool { return s.Program != "" && !s.Wrong })
+	}
+	output, err := wrongProgram(t, script.Mutant, "-wrong", file).Output()
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(output, &steps))
+	return steps
+}
+
+func TestFiguresMatchTheCode(t *testing.T) {
+	for _, file := range scripts(t, "*") {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			script := mustLoad(t, file)
+			figure := play(script, "right")
+			require.Empty(t, figure.Steps[len(figure.Steps)-1].Failure)
+			if script.Mutant != "" {
+				wrong := wrongSteps(t, file, script)
+				figure.Steps = script.Fork(wrong, figure.Steps)
+				// With the same commands, the mutant must part from the reference, but not in a common step.
+				compared, difference := play(script, "wrong").Compare(wrong)
+				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
+				assert.True(t, figure.Steps[compared.First].Wrong, "the programs part before the fork, at %s", difference)
+			}
+			if *update {
+				require.NoError(t, os.WriteFile(pictureOf(file), figure.SVG(), 0o644))
+			}
+			committed, _ := os.ReadFile(pictureOf(file))
+			assert.True(t, slices.Equal(committed, figure.SVG()), redraw)
+			assert.LessOrEqual(t, len(figure.Steps), maxSteps)
+			assert.False(t, strings.Contains(figure.HTML(), "…"), "a text is cut, or a step has too many messages")
+			for _, step := range figure.Steps {
+				assert.Empty(t, step.Failure)
+			}
+		})
+	}
+}
+
+func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
+	for _, stage := range course.Stages() {
+		files := scripts(t, stage.ID)
+		assert.Equal(t, stage.Project != 1 && stage.Project != 5, len(files) > 0, "scenes of %s", stage.ID)
+		for _, page := range []string{stage.Handout, "doc/scenes.md"} {
+			text, err := os.ReadFile(filepath.Join(root, page))
+			require.NoError(t, err)
+			for _, file := range files {
+				title := mustLoad(t, file).Title
+				assert.True(t, strings.Contains(string(text), "["+title+"]("), "%s lacks the scene %q", page, title)
+			}
+		}
+	}
+}
+
+func TestScenesShowTheStepAtWhichAMistakeDiffers(t *testing.T) {
+	for _, name := range typicalMistakes {
+		t.Run(name, func(t *testing.T) {
+			stage, _, _ := strings.Cut(name, "/")
+			page := filepath.Join(t.TempDir(), "page.html")
+			output, err := wrongProgram(t, name, append([]string{page}, scripts(t, stage)...)...).Output()
+			assert.Error(t, err)
+			assert.Regexp(t, `differs at step \d+: .*\n.*, your code: .*\n.*, reference: `, string(output))
+			html, err := os.ReadFile(page)
+			require.NoError(t, err)
+			assert.True(t, strings.Contains(string(html), "Your code. "))
+		})
+	}
+}
+
+func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
+	const text = "> cluster 1\n> status\n  n1 leader\n> campaign 1\n"
+	script, err := scene.Parse(text)
+	require.NoError(t, err)
+	figure, difference := check("script.txt", text, play(script, "right"))
+	assert.Equal(t, 1, figure.First)
+	assert.Contains(t, difference, "n1 follower")
+}
+
+func TestPanicEndsASceneAtItsStep(t *testing.T) {
+	for name := range players {
+		script, err := scene.Parse(fmt.Sprintf("title: t\nplayer: %s\n# One.\n> T1: nonsense 1\n# Two.\n> T1: dies", name))
+		require.NoError(t, err)
+		figure, difference := check("script.txt", "", play(script, "right"))
+		assert.Len(t, figure.Steps, 1, name)
+		assert.Contains(t, difference, "step 1: One.", name)
+		assert.NotEmpty(t, figure.HTML(), name)
+	}
+}

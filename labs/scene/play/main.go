@@ -1,0 +1,161 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"tinykv/labs/scene"
+	"tinykv/labs/scene/keys"
+	"tinykv/raft/rafttest"
+)
+
+// timeLimit ends a scene in which a learner's code loops. A scene takes milliseconds.
+const timeLimit = 20 * time.Second
+
+var players = map[string]func() scene.Player{
+	"raft":    func() scene.Player { return new(raftPlayer) },
+	"logs":    func() scene.Player { return &storePlayer{showLogs: true} },
+	"regions": func() scene.Player { return new(storePlayer) },
+	"keys":    func() scene.Player { return &clientPlayer{Player: keys.New(harness{}), calls: map[string]*call{}} },
+	"6a":      func() scene.Player { return new(textbookRaft) },
+	"6b":      newTextbookPercolator,
+}
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) < 3 {
+		log.Fatal("run make scenes STAGE=2ab in a workspace, or go run ./labs scenes 2ab")
+	}
+	page, status := os.Args[1], 0
+	var figures []scene.Figure
+	for _, file := range os.Args[2:] {
+		script, text, err := load(file)
+		if err != nil {
+			log.Fatal(err)
+		}
+		timer := time.AfterFunc(timeLimit, func() { log.Fatalf("%s does not end: your code seems to loop", file) })
+		if page == "-wrong" { // the test has built this program with mutants
+			_ = json.NewEncoder(os.Stdout).Encode(play(script, "wrong").Steps)
+			return
+		}
+		figure, difference := check(file, text, play(script, "right"))
+		timer.Stop()
+		if difference == "" {
+			fmt.Printf("✓ %s: %d steps\n", figure.Title, len(figure.Steps))
+		} else {
+			fmt.Printf("✗ %s differs at %s\n", figure.Title, strings.ReplaceAll(difference, "\n", "\n    "))
+			status = 1
+		}
+		figures = append(figures, figure)
+	}
+	if err := os.WriteFile(page, scene.Page("scenes on your code", figures...), 0o644); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("\nOpen this page in a browser:", page)
+	os.Exit(status)
+}
+
+func load(file string) (script scene.Script, text string, err error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return script, "", err
+	}
+	if script, err = scene.Parse(string(content)); err != nil {
+		return script, "", fmt.Errorf("%s: %w", file, err)
+	}
+	if players[script.Player] == nil {
+		err = fmt.Errorf("%s: there is no player %q: see go doc ./labs/scene/play", file, script.Player)
+	}
+	return script, string(content), err
+}
+
+func play(script scene.Script, branch string) scene.Figure {
+	p := players[script.Player]()
+	return scene.Figure{Title: script.Title, Legend: p.Legend(), Steps: script.Play(p, branch)}
+}
+
+// check compares a run with what is expected: the figure beside its script, or the output within the
+// script of a test. It returns the figure to show, and the first difference.
+func check(file, text string, run scene.Figure) (scene.Figure, string) {
+	picture, _ := os.ReadFile(pictureOf(file)) // a learner's own script has none
+	if reference, ok := scene.Read(picture); ok {
+		return reference.Compare(run.Steps)
+	}
+	run.Title = cmp.Or(run.Title, filepath.Base(file))
+	if strings.Contains(text, "\n  ") {
+		want, got := strings.Split("\n"+text, "\n> ")[1:], strings.Split("\n"+rafttest.RunScript(text), "\n> ")[1:]
+		for i := range min(len(want), len(run.Steps)) {
+			if want[i] != got[i] {
+				run.Steps[i].Failure = fmt.Sprintf("expected: %s\ngot: %s", want[i], got[i])
+			}
+		}
+	}
+	for i, step := range run.Steps {
+		if step.Failure != "" {
+			run.First = i
+			return run, fmt.Sprintf("step %d: %s\n%s", step.Number, step.Sentence, step.Failure)
+		}
+	}
+	return run, ""
+}
+
+func pictureOf(script string) string { return strings.TrimSuffix(script, ".txt") + ".svg" }
+
+// harness lets the harnesses of the tests run without a test. A failure is a panic, which ends the scene.
+type harness struct{ testing.TB }
+
+func (harness) Helper()                           {}
+func (harness) Cleanup(func())                    {}
+func (harness) Name() string                      { return "scene" }
+func (harness) Failed() bool                      { return false }
+func (harness) Errorf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+func (harness) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func number(word string) uint64 {
+	n, err := strconv.ParseUint(word, 10, 64)
+	if err != nil {
+		panic(fmt.Sprintf("the script has %q in place of a number", word))
+	}
+	return n
+}
+
+// parse returns the words of a command, and its options, which look like --name or --name=value.
+func parse(command string) (words []string, options map[string]string) {
+	options = map[string]string{}
+	for word := range strings.FieldsSeq(command) {
+		if option, ok := strings.CutPrefix(word, "--"); ok {
+			name, value, _ := strings.Cut(option, "=")
+			options[name] = cmp.Or(value, "1")
+		} else {
+			words = append(words, word)
+		}
+	}
+	return words, options
+}
+
+// network collects the messages of a command.
+type network struct{ sent []scene.Message }
+
+func (n *network) send(from, to, text, fate string) {
+	n.sent = append(n.sent, scene.Message{From: from, To: to, Text: text, Fate: fate})
+}
+
+func (n *network) event(at, text string) { n.send(at, at, text, "") }
+
+func sample(look scene.Look, meaning string) scene.Box {
+	return scene.Box{Look: look, Colour: 1, Lines: []string{meaning}}
+}

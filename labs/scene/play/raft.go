@@ -1,0 +1,129 @@
+// The view of Raft: nodes with role, term and log.
+
+package main
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/labs/scene"
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+// raftPlayer runs the commands of a rafttest.Script.
+type raftPlayer struct{ script rafttest.Script }
+
+var (
+	messageLine = regexp.MustCompile(`^(lost)? ?(\d+)->(\d+) (.*)`)
+	nodeLine    = regexp.MustCompile(`^n(\d+): (.*)`)
+	hardState   = regexp.MustCompile(`term \d+ vote \d+`)
+)
+
+// Do implements scene.Player. It finds the messages in the output of the command.
+func (p *raftPlayer) Do(command string) []scene.Message {
+	var n network
+	if words := strings.Fields(command); slices.Contains([]string{"crash", "restart", "propose"}, words[0]) {
+		n.event("node "+words[1], strings.Join(append([]string{words[0]}, words[2:]...), " "))
+	}
+	for _, line := range p.script.Do(command) {
+		if m := messageLine.FindStringSubmatch(line); m != nil {
+			isDown := func(n rafttest.ScriptNode) bool { return n.ID == number(m[3]) && n.Node == nil }
+			if slices.ContainsFunc(p.script.Nodes(), isDown) {
+				m[1] = "lost"
+			}
+			n.send("node "+m[2], "node "+m[3], m[4], m[1])
+		} else if m := nodeLine.FindStringSubmatch(line); m != nil {
+			if strings.HasPrefix(m[2], "raft: ") {
+				n.event("node "+m[1], strings.TrimPrefix(m[2], "raft: "))
+			} else if hard := hardState.FindString(m[2]); hard != "" {
+				n.event("node "+m[1], "Ready: write "+hard)
+			}
+		} else if strings.HasPrefix(line, "PANIC") || strings.HasPrefix(line, "unknown") {
+			panic(strings.TrimPrefix(line, "PANIC "))
+		}
+	}
+	return n.sent
+}
+
+// State implements scene.Player. Of a node that is down it shows the disk.
+func (p *raftPlayer) State() (s scene.State) {
+	for _, n := range p.script.Nodes() {
+		hard, _, err := n.Disk.InitialState()
+		must(err)
+		row := scene.Row{Name: fmt.Sprint("node ", n.ID), Fault: fault(n.Node == nil, n.Cut)}
+		var status raft.Status
+		if n.Node != nil {
+			status = n.Node.Status()
+			row.Role, hard = status.SoftState.State.String(), status.HardState
+		}
+		row.Term, row.Note = hard.Term, noteOf(status, hard.Vote, len(p.script.Nodes()))
+		first, _ := n.Disk.FirstIndex()
+		last, _ := n.Disk.LastIndex()
+		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an empty log has an error
+		row.Boxes = logBoxes(1, first-1, hard.Commit, entries, rafttest.FormatEntry)
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+// noteOf returns what a leader knows of its followers, or another node's vote. It adds the voters
+// unless all nodes are.
+func noteOf(status raft.Status, vote uint64, nodes int) string {
+	var parts []string
+	if conf := status.ConfState; len(conf.Voters) > 0 && len(conf.Voters) != nodes {
+		return "voters " + rafttest.FormatConf(conf)
+	}
+	for _, p := range status.Progress {
+		parts = append(parts, fmt.Sprint(p.Match))
+	}
+	switch {
+	case len(parts) > 0:
+		return "match, by node: " + strings.Join(parts, " ")
+	case vote != raft.None:
+		return fmt.Sprint("voted for ", vote)
+	}
+	return ""
+}
+
+func fault(down, cut bool) string {
+	switch {
+	case down:
+		return "down"
+	case cut:
+		return "cut off"
+	}
+	return ""
+}
+
+// logBoxes returns the boxes of a log. Every log begins with a snapshot at start, which is not shown.
+func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
+	if compacted > start {
+		boxes = append(boxes, scene.Box{From: int(start) + 1, To: int(compacted) + 1, Look: scene.Faint,
+			Lines: []string{map[bool]string{true: "snapshot", false: "compacted"}[start == 1], fmt.Sprint("up to ", compacted)}})
+	}
+	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
+	for _, e := range log {
+		position, content, _ := strings.Cut(format(&e), " ")
+		if content = short.Replace(content); content == "-" {
+			content = "no-op"
+		} else if strings.HasPrefix(content, "CompactLog") {
+			content = "compact"
+		}
+		look := map[bool]scene.Look{true: scene.Filled, false: scene.Dashed}[e.Index <= commit]
+		boxes = append(boxes, scene.Box{From: int(e.Index), To: int(e.Index) + 1, Look: look, Colour: e.Term - start,
+			Lines: []string{position, content}})
+	}
+	return boxes
+}
+
+// Legend implements scene.Player.
+func (*raftPlayer) Legend() []scene.Box {
+	return []scene.Box{
+		sample(scene.Filled, "committed"), sample(scene.Dashed, "not known to be committed"),
+		{Lines: []string{"3/2 is index 3, term 2"}},
+	}
+}

@@ -1,0 +1,149 @@
+// The two views of a cluster of stores: the logs of region 1, or all regions along the keys.
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/labs/scene"
+)
+
+// details matches the parts of a message that the view of regions leaves out.
+var details = regexp.MustCompile(` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
+
+func (p *storePlayer) label(m *replica.Message) string {
+	_, text, _ := strings.Cut(storetest.FormatMessage(m), ": ")
+	if p.showLogs {
+		return text
+	}
+	text = details.ReplaceAllString(text, "")
+	if entries, _, ok := strings.Cut(text, "] commit"); ok && len(m.Raft.Entries) > 0 {
+		text = entries + "]"
+	}
+	return fmt.Sprintf("r%d %s", m.RegionID, text)
+}
+
+// State implements scene.Player.
+func (p *storePlayer) State() (s scene.State) {
+	if len(p.requests)+len(p.cache) > 0 {
+		client := scene.Row{Name: "client"}
+		for _, r := range p.cache {
+			client.Boxes = append(client.Boxes, p.regionBox(r, scene.Faint, "cached"))
+		}
+		var results []string
+		for _, r := range p.requests[max(0, len(p.requests)-2):] {
+			results = append(results, r.text+" → "+r.result)
+		}
+		client.Note = strings.Join(results, "; ")
+		s.Rows = append(s.Rows, client)
+	}
+	if p.view != nil {
+		row := scene.Row{Name: "scheduler"}
+		for _, r := range p.view.ScanRegions(region.Range{}, 10) {
+			row.Boxes = append(row.Boxes, p.regionBox(r.Region, scene.Faint, ""))
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	for _, store := range p.Stores {
+		row := scene.Row{Name: storeName(store.ID), Fault: fault(!store.Running(), store.ID == p.cut)}
+		switch {
+		case !store.Running():
+		case p.showLogs:
+			p.addLog(&row, store)
+		default:
+			p.addRegions(&row, store)
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	if !p.showLogs {
+		for i, key := range slices.Concat([]string{"start"}, p.bounds(), []string{"end"}) {
+			s.Axis = append(s.Axis, scene.Label{X: float64(i), Text: key})
+		}
+	}
+	return s
+}
+
+func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
+	view, log := s.View(), s.LogState()
+	row.Role, row.Term = view.State.String(), log.Hard.Term
+	commit := max(log.Hard.Commit, s.Applied().Index)
+	row.Boxes = logBoxes(storetest.FirstIndex-1, log.Truncated.Index, commit, s.Entries(), storetest.FormatEntry)
+	row.Note = fmt.Sprintf("applied %d; data: %s", s.Applied().Index, cmp.Or(pairsOf(s, region.Range{}), "none"))
+	if log.Install != nil {
+		row.Note += "; install record"
+	}
+}
+
+func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
+	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
+		v, look := s.Views[id], scene.Outlined
+		switch {
+		case len(v.Region.Peers) == 0 && !v.Removed:
+			row.Note += fmt.Sprintf("a peer of region %d without data ", id)
+			continue
+		case v.Removed:
+			continue
+		case v.Leads():
+			look = scene.Filled
+		case v.Role(v.Peer.ID) == replica.Learner:
+			look = scene.Dashed
+		}
+		row.Boxes = append(row.Boxes, p.regionBox(v.Region, look, pairsOf(s, v.Region.Range)))
+	}
+	slices.SortStableFunc(row.Boxes, func(a, b scene.Box) int { return a.From - b.From })
+	if p.options["syncs"] != "" {
+		row.Note = fmt.Sprint("syncs of the log: ", p.syncs[s.ID])
+	}
+}
+
+// pairsOf returns the pairs that a store has in a range.
+func pairsOf(s *storetest.Store, keys region.Range) string {
+	pairs := strings.Fields(strings.TrimPrefix(s.Pairs(), "default:"))
+	return strings.Join(slices.DeleteFunc(pairs, func(pair string) bool {
+		key, _, _ := strings.Cut(pair, "=")
+		return !keys.Contains([]byte(key))
+	}), " ")
+}
+
+// bounds returns the keys between the columns: those of the first regions, and the key of a split.
+func (p *storePlayer) bounds() (keys []string) {
+	for i := range number(cmp.Or(p.options["regions"], "1")) - 1 {
+		keys = append(keys, string(rune('b'+i)))
+	}
+	return append(keys, strings.Fields(p.options["splits"])...)
+}
+
+func (p *storePlayer) regionBox(r region.Region, look scene.Look, content string) scene.Box {
+	column := func(key []byte, unbounded int) int {
+		if len(key) == 0 {
+			return unbounded
+		}
+		i, _ := slices.BinarySearch(p.bounds(), string(key))
+		return i + 1
+	}
+	box := scene.Box{From: column(r.Range.Start, 0), To: column(r.Range.End, len(p.bounds())+1), Look: look,
+		Colour: 2*r.ID - 1, Lines: []string{fmt.Sprint("region ", r.ID), fmt.Sprint("epoch ", r.Epoch)}}
+	if box.Place = r.Range.String(); content != "" {
+		box.Lines = append(box.Lines, content)
+	}
+	return box
+}
+
+// Legend implements scene.Player.
+func (p *storePlayer) Legend() []scene.Box {
+	if p.showLogs {
+		return new(raftPlayer).Legend()
+	}
+	return []scene.Box{
+		sample(scene.Filled, "leader"), sample(scene.Outlined, "follower"), sample(scene.Dashed, "learner"),
+		{Lines: []string{"an epoch is ConfVer/Version"}},
+	}
+}

@@ -1,0 +1,102 @@
+// The scheduler beside a cluster of stores.
+
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+)
+
+// Each region claims to have the same size, and each store the same capacity.
+const regionBytes, storeBytes = 96 << 20, 1 << 40
+
+// scheduler is the state of the scheduler. It exists from the first heartbeat on.
+type scheduler struct {
+	view     *cluster.Cluster
+	balancer *balance.Balancer
+	now      int64
+	late     []cluster.RegionInfo
+}
+
+// report sends the heartbeats of a store, and of the regions that it leads.
+func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
+	if p.view == nil {
+		var err error
+		p.view, err = cluster.New(cluster.Meta{ClusterID: storetest.ClusterID, Bootstrapped: true}, nil)
+		must(err)
+		for _, s := range p.Stores {
+			change, err := p.view.PutStore(cluster.Store{ID: s.ID, Address: fmt.Sprintf("store%d:1", s.ID)})
+			must(err)
+			p.view.Commit(change)
+		}
+	}
+	p.now += 1000
+	must(p.view.StoreHeartbeat(cluster.StoreStats{StoreID: s.ID, Capacity: storeBytes, Available: storeBytes}, p.now))
+	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
+		v := s.Views[id]
+		info := cluster.RegionInfo{Region: v.Region, Leader: v.Peer, Term: v.Term, Learners: v.Learners,
+			Pending: v.Pending, ApproximateSize: regionBytes}
+		switch {
+		case !v.Reports() || v.Removed:
+		case options["region"] != "" && number(options["region"]) != id:
+		case options["late"] != "":
+			p.late = append(p.late, info)
+			p.sendReport(info, "delayed")
+		default:
+			p.sendReport(info, "")
+		}
+	}
+}
+
+func (p *storePlayer) sendReport(info cluster.RegionInfo, fate string) {
+	r := info.Region
+	p.send(storeName(info.Leader.StoreID), "scheduler", fmt.Sprintf("region %d has epoch %v", r.ID, r.Epoch), fate)
+	if fate == "" {
+		if _, err := p.view.RegionHeartbeat(info); err != nil {
+			p.event("scheduler", "refuses it")
+		}
+	}
+}
+
+func (p *storePlayer) deliverReports() {
+	for _, info := range p.late {
+		p.sendReport(info, "")
+	}
+	p.late = nil
+}
+
+// balance lets all stores report, and executes the next order of each operator.
+func (p *storePlayer) balance() {
+	for _, s := range p.Stores {
+		p.report(s, nil)
+	}
+	if p.balancer == nil {
+		p.balancer = balance.New(balance.Options{AddLimit: 1}, 0)
+	}
+	p.balancer.Patrol(p.view, p.now)
+	for _, o := range p.balancer.Operators() {
+		order, ok := p.balancer.Order(p.view, o.RegionID, p.now)
+		if !ok {
+			continue
+		}
+		r, _ := p.view.RegionByID(o.RegionID)
+		leader := p.Store(r.Leader.StoreID)
+		p.send("scheduler", storeName(leader.ID), fmt.Sprintf("region %d: %v", o.RegionID, order), "")
+		if order.Kind == balance.TransferLeader {
+			leader.TransferLeader(p.Store(order.Store), o.RegionID)
+		} else {
+			signs := map[balance.StepKind]byte{balance.AddLearner: '~', balance.Promote: '+', balance.Remove: '-'}
+			p.change(leader, o.RegionID, signs[order.Kind], order.Store)
+		}
+	}
+	p.Run()
+	for range 3 {
+		p.Tick(1)
+		p.settle()
+	}
+}

@@ -1,0 +1,250 @@
+// Scenes on a cluster of stores.
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/labs/scene"
+	"tinykv/raft"
+)
+
+// storePlayer drives a storetest.Cluster with the verbs of rafttest.Script. Messages wait in the
+// network until a command delivers them. S is a store, and R a region.
+//
+//	cluster N [--spares=N --regions=N --compact=ENTRIES --splits=KEY --syncs]
+//	elect S | tick S N [--hold]  both deliver all messages meanwhile, unless they are to be held
+//	settle | deliver | drop | delay [FROM->TO] [TYPE] [r1]; late delivers the delayed messages
+//	cut S | heal | crash S | restart S      a crash loses the unsynced writes
+//	hold S EFFECT | job S N      holds the store's jobs of this kind; advances them by N steps
+//	put S KEY=VALUE... | get S KEY | locate      after locate, the client keeps the regions as they are then
+//	split S R KEY | merge S R TARGET | change S R ~S|+S|-S
+//	report S [--late --region=R] sends heartbeats to the scheduler
+//	balance N                    executes the scheduler's orders for N rounds of heartbeats
+type storePlayer struct {
+	network
+	*storetest.Cluster
+	scheduler
+	showLogs bool
+	options  map[string]string // of the command cluster
+	cut      uint64
+	delayed  []replica.Message
+	syncs    map[uint64]int
+	lastPeer uint64
+
+	cache    []region.Region // the client's
+	requests []*request
+}
+
+type request struct {
+	*storetest.Request
+	text, result string
+}
+
+func storeName(id uint64) string { return fmt.Sprint("store ", id) }
+
+// Do implements scene.Player.
+func (p *storePlayer) Do(command string) []scene.Message {
+	p.sent = nil
+	words, options := parse(command)
+	switch verb, args := words[0], words[1:]; verb {
+	case "cluster":
+		p.start(int(number(args[0])), options)
+	case "settle":
+		p.settle()
+	case "deliver", "drop", "delay":
+		p.take(verb, args)
+	case "late":
+		p.Held, p.delayed = append(p.Held, p.delayed...), nil
+		p.take("deliver", nil)
+		p.deliverReports()
+	case "heal":
+		p.cut = 0
+	case "locate":
+		p.cache = p.Regions()
+	case "balance":
+		for range number(args[0]) {
+			p.balance()
+		}
+	default:
+		p.onStore(verb, p.Store(number(args[0])), args[1:], options)
+	}
+	p.Run()
+	return p.sent
+}
+
+func (p *storePlayer) start(stores int, options map[string]string) {
+	option := func(name string) uint64 { return number(cmp.Or(options[name], "0")) }
+	p.options, p.syncs, p.lastPeer = options, map[uint64]int{}, 100
+	p.Cluster = storetest.New(harness{}, storetest.Options{
+		Stores: stores, Spares: int(option("spares")), Regions: int(option("regions")),
+		Config: func(c *store.Config) {
+			c.Limits.CompactEntries, c.Limits.MaxLagEntries = option("compact"), option("compact")
+		},
+	})
+	p.Network = func(m *replica.Message) storetest.Delivery {
+		if m.Raft.Type != raft.MsgSnap {
+			return storetest.Hold
+		}
+		if p.reaches(m) { // the chunks of a snapshot can't wait
+			p.send(storeName(m.From.StoreID), storeName(m.To.StoreID), "snapshot", "")
+			p.sent = slices.Compact(p.sent)
+			return storetest.Deliver
+		}
+		return storetest.Drop
+	}
+	p.After = p.after
+}
+
+func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, options map[string]string) {
+	name := storeName(s.ID)
+	switch verb {
+	case "elect":
+		hold := p.Network
+		p.Network = nil
+		if p.cut == 0 {
+			p.Elect(s.ID)
+		} else {
+			p.ElectBehind(p.Store(p.cut), s)
+		}
+		p.Heal()
+		p.Network, p.sent, p.syncs = hold, nil, map[uint64]int{}
+		p.event(name, "wins an election")
+	case "tick":
+		for range number(args[0]) {
+			p.Tick(1, s)
+			if options["hold"] == "" {
+				p.settle()
+			}
+		}
+	case "cut":
+		p.cut = s.ID
+	case "crash":
+		p.event(name, "the power fails")
+		s.Crash(storetest.LoseUnsynced)
+	case "restart":
+		if s.HoldJobs = nil; s.TryStart() != nil {
+			p.event(name, "can't start")
+		} else {
+			p.event(name, "starts")
+		}
+	case "hold":
+		s.HoldJobs = func(e store.Effect) bool { return storetest.Name(e) == args[0] }
+	case "job":
+		for range number(args[0]) {
+			s.Jobs[0].Step()
+		}
+	case "put", "get":
+		for _, pair := range args {
+			p.request(s, verb, pair)
+		}
+	case "split":
+		p.event(name, "proposes the split at "+args[1])
+		s.Split(number(args[0]), args[1])
+	case "merge":
+		s.Merge(number(args[0]), number(args[1]))
+	case "change":
+		p.change(s, number(args[0]), args[1][0], number(args[1][1:]))
+	case "report":
+		p.report(s, options)
+	default:
+		panic("there is no command " + verb)
+	}
+}
+
+// change adds a learner (~), promotes it (+), or removes a peer (-).
+func (p *storePlayer) change(leader *storetest.Store, regionID uint64, sign byte, storeID uint64) {
+	peer, exists := p.Region(regionID).PeerOn(storeID)
+	if !exists {
+		p.lastPeer++
+		peer = region.Peer{ID: p.lastPeer, StoreID: storeID}
+	}
+	leader.ChangePeer(map[byte]raft.ConfChangeType{
+		'~': raft.ConfChangeAddLearner, '+': raft.ConfChangeAddNode, '-': raft.ConfChangeRemoveNode,
+	}[sign], peer, regionID)
+}
+
+func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
+	key, value, _ := strings.Cut(pair, "=")
+	r, text := &request{text: verb + " " + pair, result: "waits"}, verb+" "+pair
+	if verb == "get" {
+		r.Request = s.Read(key)
+	} else {
+		r.Request = s.Write(storetest.PutBatch(key, value), func(w *store.Write) {
+			w.RegionID = p.RegionOf(key)
+			for _, known := range p.cache {
+				if known.Range.Contains([]byte(key)) {
+					w.RegionID, w.Epoch = known.ID, known.Epoch
+					text += fmt.Sprintf(" in region %d, epoch %v", known.ID, known.Epoch)
+				}
+			}
+		})
+	}
+	p.requests = append(p.requests, r)
+	p.send("client", storeName(s.ID), text, "")
+}
+
+// after shows the effects that are no messages between stores.
+func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
+	if w, ok := e.(store.WriteLog); ok && w.Durability == engine.Synced {
+		p.syncs[s.ID]++
+		p.event(storeName(s.ID), "log sync")
+	}
+	for _, r := range p.requests {
+		if r.result != "waits" || !r.Answered() {
+			continue
+		}
+		r.result = cmp.Or(strings.Join(r.Values, " "), "ok")
+		for err := r.Err(); err != nil; err = errors.Unwrap(err) { // a learner's code may wrap it
+			r.result = strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(err)).Type().Name(), "Error")
+		}
+		if stale, ok := storetest.ErrorAs[*region.EpochNotMatchError](r.Request); ok {
+			p.cache = stale.Current
+		}
+		p.send(storeName(s.ID), "client", r.result, "")
+	}
+}
+
+func (p *storePlayer) reaches(m *replica.Message) bool {
+	return m.From.StoreID != p.cut && m.To.StoreID != p.cut && p.Store(m.To.StoreID).Running()
+}
+
+func (p *storePlayer) settle() {
+	for i := 0; len(p.Held) > 0 && i < 100; i++ {
+		p.take("deliver", nil)
+		p.Run()
+	}
+}
+
+// take delivers, drops or delays the waiting messages that match all words of a filter.
+func (p *storePlayer) take(verb string, filter []string) {
+	p.Held = slices.DeleteFunc(p.Held, func(m replica.Message) bool {
+		words := []string{
+			fmt.Sprintf("%d->%d", m.From.StoreID, m.To.StoreID), m.Raft.Type.String(), fmt.Sprint("r", m.RegionID),
+		}
+		if slices.ContainsFunc(filter, func(word string) bool { return !slices.Contains(words, word) }) {
+			return false
+		}
+		fate := ""
+		switch {
+		case verb == "delay":
+			fate, p.delayed = "delayed", append(p.delayed, m)
+		case verb == "drop" || !p.reaches(&m):
+			fate = "lost"
+		default:
+			p.Deliver(m)
+		}
+		p.send(storeName(m.From.StoreID), storeName(m.To.StoreID), p.label(&m), fate)
+		return true
+	})
+}

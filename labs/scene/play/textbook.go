@@ -1,0 +1,222 @@
+// Scenes of project 6. Messages and layouts are the learner's own, so these show only what the interfaces show.
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/txn/scripttest"
+	"tinykv/labs/scene"
+	"tinykv/labs/textbook/percolator"
+	"tinykv/labs/textbook/raft"
+)
+
+// textbookRaft drives nodes of stage 6a. Time passes only on the node that a command names.
+//
+//	cluster N | campaign ID | propose ID TEXT | heartbeat ID | crash ID | restart ID
+type textbookRaft struct {
+	network
+	hosts     []*host
+	inTransit []func()
+}
+
+// host implements raft.Host.
+type host struct {
+	*textbookRaft
+	id      int
+	node    raft.Node // nil while it is down
+	saved   []byte
+	applied []string
+}
+
+// Do implements scene.Player.
+func (p *textbookRaft) Do(command string) []scene.Message {
+	p.sent = nil
+	words := strings.Fields(command)
+	n := int(number(words[1]))
+	if words[0] == "cluster" {
+		for id := range n {
+			p.hosts = append(p.hosts, &host{textbookRaft: p, id: id + 1})
+		}
+		for _, h := range p.hosts {
+			h.start()
+		}
+		return nil
+	}
+	switch h := p.hosts[n-1]; words[0] {
+	case "campaign":
+		h.tickUntil(func() bool { _, leads := h.node.Status(); return leads })
+	case "propose":
+		h.node.Propose(words[2])
+		h.tickUntil(func() bool { return slices.Contains(h.applied, words[2]) })
+	case "heartbeat":
+		h.tickUntil(func() bool {
+			lags := func(other *host) bool { return other.node != nil && len(other.applied) < len(h.applied) }
+			return !slices.ContainsFunc(p.hosts, lags)
+		})
+	case "crash":
+		h.node, h.applied = nil, nil
+	case "restart":
+		h.start()
+	default:
+		panic("there is no command " + words[0])
+	}
+	return slices.Compact(p.sent)
+}
+
+func (h *host) name() string { return fmt.Sprint("node ", h.id) }
+
+func (h *host) start() {
+	random := rand.New(rand.NewPCG(uint64(h.id), 0))
+	h.node = raft.New(raft.Config{ID: h.id, Size: len(h.hosts), Saved: h.saved, Rand: random, Host: h})
+}
+
+// tickUntil delivers all messages after each tick, for at most two election timeouts.
+func (h *host) tickUntil(done func() bool) {
+	for range 2 * raft.MaxElectionTicks {
+		for i := 0; i < min(len(h.inTransit), 1000); i++ {
+			h.inTransit[i]()
+		}
+		if h.inTransit = nil; done() {
+			return
+		}
+		h.node.Tick()
+	}
+}
+
+func (h *host) Save(state []byte) {
+	h.saved = slices.Clone(state)
+	h.event(h.name(), "Save")
+}
+
+func (h *host) Send(id int, message []byte) {
+	to, message := h.hosts[id-1], slices.Clone(message)
+	if to.node == nil {
+		h.send(h.name(), to.name(), "Send", "lost")
+		return
+	}
+	h.send(h.name(), to.name(), "Send", "")
+	h.inTransit = append(h.inTransit, func() { to.node.Step(h.id, message) })
+}
+
+func (h *host) Apply(command string) {
+	h.applied = append(h.applied, command)
+	h.event(h.name(), "Apply "+command)
+}
+
+func (*host) Restore(string) { panic("Restore is called, but no node has called Compact") }
+
+// State implements scene.Player.
+func (p *textbookRaft) State() (s scene.State) {
+	for _, h := range p.hosts {
+		row := scene.Row{Name: h.name(), Fault: fault(h.node == nil, false)}
+		if h.node != nil {
+			term, leads := h.node.Status()
+			row.Term, row.Role = term, map[bool]string{true: "leader", false: "not leader"}[leads]
+		}
+		for i, command := range h.applied {
+			row.Boxes = append(row.Boxes, scene.Box{From: i, To: i + 1, Lines: []string{command}, Look: scene.Filled, Colour: 1})
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+// Legend implements scene.Player.
+func (*textbookRaft) Legend() []scene.Box {
+	return []scene.Box{sample(scene.Filled, "a command in the state machine")}
+}
+
+// textbookPercolator drives transactions of stage 6b, and implements percolator.Cluster for them.
+//
+//	T1: Begin | T1: Get KEY | T1: Commit KEY=VALUE...
+type textbookPercolator struct {
+	network
+	engine       engine.Engine
+	clock        uint64
+	client       string // whose call runs
+	transactions map[string]percolator.Transaction
+	rows         []scene.Row
+}
+
+func newTextbookPercolator() scene.Player {
+	return &textbookPercolator{engine: scripttest.New(harness{}).Engine, transactions: map[string]percolator.Transaction{}}
+}
+
+// Do implements scene.Player. Each command has ten timestamps, so that they don't depend on the design.
+func (p *textbookPercolator) Do(line string) []scene.Message {
+	name, command, _ := strings.Cut(line, ": ")
+	first := p.clock/10*10 + 10
+	p.sent, p.client, p.clock = nil, name, first-1
+	words, t := strings.Fields(command), p.transactions[name]
+	var result string
+	switch words[0] {
+	case "Begin":
+		p.transactions[name], result = percolator.Begin(p, p.Timestamp()), fmt.Sprint(first)
+	case "Get":
+		value, _, err := t.Get(words[1])
+		must(err)
+		result = value
+	case "Commit":
+		for _, pair := range words[1:] {
+			key, value, _ := strings.Cut(pair, "=")
+			t.Set(key, value)
+		}
+		_, err := t.Commit()
+		result = map[bool]string{true: "ok", false: "fails"}[err == nil]
+	default:
+		panic("there is no command " + words[0])
+	}
+	p.clock = max(p.clock, first)
+	i := slices.IndexFunc(p.rows, func(r scene.Row) bool { return r.Name == name })
+	if i < 0 {
+		i, p.rows = len(p.rows), append(p.rows, scene.Row{Name: name})
+	}
+	p.rows[i].Note = command + " → " + result
+	return p.sent
+}
+
+func (p *textbookPercolator) Timestamp() uint64 {
+	p.clock++
+	p.event(p.client, fmt.Sprint("Timestamp → ", p.clock))
+	return p.clock
+}
+
+func (*textbookPercolator) Wait() error { return errors.New("no other transaction is running") }
+
+func (p *textbookPercolator) Send(key string, request []byte) (reply []byte, err error) {
+	execute(p.engine, func(snap engine.Snapshot) (batch *engine.Batch) {
+		reply, batch, err = percolator.Execute(snap, request)
+		return batch
+	})
+	p.send(p.client, "key "+key, "Send", "")
+	return reply, err
+}
+
+// State implements scene.Player. It finds the versions of the keys a and b by a read after each command.
+func (p *textbookPercolator) State() scene.State {
+	s := scene.State{Rows: slices.Clone(p.rows[min(1, len(p.rows)):])} // the first client has prepared the keys
+	for _, key := range []string{"a", "b"} {
+		row := scene.Row{Name: "key " + key}
+		for ts := uint64(9); ts < p.clock+10; ts += 10 {
+			value, found, err := percolator.Begin(p, ts).Get(key)
+			must(err)
+			if n := len(row.Boxes); found && (n == 0 || row.Boxes[n-1].Lines[0] != value) {
+				row.Boxes = append(row.Boxes, scene.Box{From: n, To: n + 1, Look: scene.Filled, Colour: 1,
+					Lines: []string{value, fmt.Sprint("from ", ts-9)}})
+			}
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+// Legend implements scene.Player.
+func (*textbookPercolator) Legend() []scene.Box {
+	return []scene.Box{sample(scene.Filled, "a value that reads find")}
+}
