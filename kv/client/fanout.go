@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,8 +28,10 @@ const (
 type job[T any] struct {
 	what   string
 	effect effect
-	key    func(T) []byte
-	size   func(T) int
+	// ordered sends no item before all earlier items are done. The items must be sorted by key.
+	ordered bool
+	key     func(T) []byte
+	size    func(T) int
 	// clip returns the part of an item in the region that contains its key, and the rest, if there is one. nil: an item is a
 	// single key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
@@ -54,7 +57,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	var last error
 	maxKeys := maxGroupKeys
 	for len(items) > 0 {
-		groups, unlocated, err := split(ctx, c, j, items, maxKeys)
+		groups, unlocated, later, err := split(ctx, c, j, items, maxKeys)
 		if err != nil {
 			return c.timeoutOr(ctx, j.what, err, err)
 		}
@@ -68,7 +71,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		if len(unlocated) > 0 {
 			round.noteRetry(outcome{err: errNoRegion, retry: true, reason: noLeader})
 		}
-		items = append(unlocated, round.failed...)
+		items = slices.Concat(unlocated, round.failed, later)
 		if round.permanent != nil {
 			return c.timeoutOr(ctx, j.what, last, round.permanent)
 		}
@@ -79,7 +82,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 			maxKeys = round.tooLarge / 2
 		}
 		if round.slowest.err == nil {
-			continue // only groups that were too large failed
+			continue // no group has failed, except for its size
 		}
 		last = round.slowest.err
 		if err := c.wait(ctx, b, round.slowest); err != nil {
@@ -97,17 +100,24 @@ func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) er
 }
 
 // split groups items by region, with at most maxKeys items in each group. unlocated are the items whose region is unknown at
-// present.
+// present. An ordered job gets only its first group, and later has the other items.
 func split[T any](
 	ctx context.Context, c *Client, j job[T], items []T, maxKeys int,
-) (groups []*group[T], unlocated []T, err error) {
+) (groups []*group[T], unlocated, later []T, err error) {
 	open := map[uint64]*group[T]{} // by region: the group that is not full
 	for len(items) > 0 {
+		later = items
 		item := items[0]
 		items = items[1:]
 		at, known, err := c.locate(ctx, j.key(item))
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
+		}
+		if !known && j.ordered && len(groups) > 0 {
+			return groups, nil, later, nil
+		}
+		if !known && j.ordered {
+			return nil, later, nil, nil
 		}
 		if !known {
 			unlocated = append(unlocated, item)
@@ -123,6 +133,9 @@ func split[T any](
 		g, size := open[at.Region.ID], j.size(item)
 		if g == nil || g.at.Region.Epoch != at.Region.Epoch || len(g.items) == maxKeys ||
 			g.bytes+size > maxGroupBytes {
+			if j.ordered && len(groups) > 0 {
+				return groups, nil, later, nil
+			}
 			g = &group[T]{at: at}
 			open[at.Region.ID] = g
 			groups = append(groups, g)
@@ -130,7 +143,7 @@ func split[T any](
 		g.items = append(g.items, item)
 		g.bytes += size
 	}
-	return groups, unlocated, nil
+	return groups, unlocated, nil, nil
 }
 
 // round is the result of one round of requests.

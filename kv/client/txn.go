@@ -25,6 +25,12 @@ const (
 // maxAge is how long a transaction keeps its locks if its client doesn't end it.
 const maxAge = time.Hour
 
+// rollbackWait bounds how long Rollback waits for the stores.
+const rollbackWait = 250 * time.Millisecond
+
+// optimisticAttempts is how often Run tries a transaction before it locks the keys first.
+const optimisticAttempts = 3
+
 // Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together or not at all. Two transactions
 // that write the same key at the same time conflict, and one of them fails. One goroutine may use it at a time.
 type Txn struct {
@@ -34,6 +40,7 @@ type Txn struct {
 	c         *Client
 	stores    mortalStores
 	core      *percolator.Transaction
+	readTS    uint64 // the timestamp of the snapshot: the start, except after lockFirst
 	stopBeats func() // nil: it has no locks yet
 	released  bool   // finish has released the locks, or does so in the background
 
@@ -50,6 +57,7 @@ func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 	if t.core, err = percolator.Begin(ctx, &t.stores); err != nil {
 		return nil, err
 	}
+	t.readTS = t.core.TS
 	return t, nil
 }
 
@@ -66,6 +74,9 @@ type RunOptions struct {
 // Run runs f in a transaction and commits it. If that conflicts with another transaction, it begins again with a new one, until ctx
 // ends. So f may run several times, and should have no effect outside of the transaction. If f returns an error, the transaction is
 // rolled back; f must return the errors of the transaction, so that Run can begin again.
+//
+// A transaction that keeps losing conflicts doesn't starve. After three of them, Run locks the keys
+// that f has written before it calls f again. The snapshot is taken after these locks.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
@@ -77,10 +88,23 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 	}
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
+	var contended [][]byte
 	for attempt := 0; ; attempt++ {
-		err := c.runOnce(ctx, opts, f)
-		if !IsConflict(err) || attempt+1 == opts.Attempts {
+		t, err := c.Begin(ctx)
+		if err != nil {
 			return err
+		}
+		t.pessimistic = opts.Pessimistic
+		err = t.run(ctx, contended, f)
+		// The old values of locked keys count towards the size, so it may fit without these locks.
+		tooLarge := len(contended) > 0 && errors.Is(err, percolator.ErrTooLarge)
+		if !IsConflict(err) && !tooLarge || attempt+1 == opts.Attempts {
+			return err
+		}
+		// A pessimistic transaction has lost a deadlock. In their sort order its keys lose none.
+		contended = nil
+		if !tooLarge && (opts.Pessimistic || attempt+1 >= optimisticAttempts) {
+			contended = t.core.Keys()
 		}
 		if waitErr := (txnStores{c}).Wait(ctx, attempt); waitErr != nil {
 			return fmt.Errorf("%w after %d attempts: %w", waitErr, attempt+1, err)
@@ -88,18 +112,31 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 	}
 }
 
-func (c *Client) runOnce(ctx context.Context, opts RunOptions, f func(*Txn) error) error {
-	t, err := c.Begin(ctx)
-	if err != nil {
-		return err
-	}
+// run is one attempt of RunWith.
+func (t *Txn) run(ctx context.Context, contended [][]byte, f func(*Txn) error) error {
 	defer t.Rollback()
-	t.pessimistic = opts.Pessimistic
+	if len(contended) > 0 {
+		if err := t.lockFirst(ctx, contended); err != nil {
+			return err
+		}
+	}
 	if err := f(t); err != nil {
 		return err
 	}
 	return t.Commit(ctx)
 }
+
+// lockFirst locks keys before the transaction has read anything, and then takes its snapshot.
+func (t *Txn) lockFirst(ctx context.Context, keys [][]byte) (err error) {
+	if err := t.LockKeys(ctx, keys...); err != nil {
+		return err
+	}
+	t.readTS, err = t.stores.Timestamp(ctx)
+	return err
+}
+
+// reader returns what the transaction sees now.
+func (t *Txn) reader() *percolator.Transaction { return t.core.AsOf(t.readTS) }
 
 // IsConflict reports whether a transaction has failed because of others, and may succeed when it begins again.
 func IsConflict(err error) bool {
@@ -111,7 +148,7 @@ func IsConflict(err error) bool {
 }
 
 // StartTS returns the timestamp of the snapshot. It identifies the transaction.
-func (t *Txn) StartTS() uint64 { return t.core.TS }
+func (t *Txn) StartTS() uint64 { return t.readTS }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.
 func (t *Txn) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
@@ -143,7 +180,7 @@ func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, e
 			return nil, err
 		}
 	}
-	return t.core.BatchGet(ctx, keys)
+	return t.reader().BatchGet(ctx, keys)
 }
 
 // GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and the timestamp at which that value
@@ -153,7 +190,7 @@ func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commi
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	t.readUnlocked = true
-	return t.core.GetCommitted(ctx, key)
+	return t.reader().GetCommitted(ctx, key)
 }
 
 // Set gives key a value when the transaction commits. Error: the transaction writes too much, or has ended.
@@ -169,12 +206,14 @@ func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(ke
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. Then the
 // transaction sees the newest values of these keys, and can't conflict there. After an error, roll the transaction back.
+//
+// One call locks its keys in their sort order. A transaction that locks only in that order never
+// gets ErrDeadlock: in a deadlock, another transaction gives way.
 func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	err := t.core.LockKeys(ctx, keys...)
-	t.keepLocks()
-	return err
+	t.keepLocks() // the first keys may be locked long before the last
+	return t.core.LockKeys(ctx, keys...)
 }
 
 // Commit makes the writes visible, all at once. After an error nothing is written, except after ErrUndetermined: then the
@@ -209,18 +248,29 @@ func (t *Txn) lockWrites(ctx context.Context) error {
 }
 
 // Rollback ends the transaction without a change. After Commit it does nothing.
+//
+// It waits for a moment until the locks of LockKeys are released, because they would be a conflict
+// for the caller's next transaction.
 func (t *Txn) Rollback() {
 	t.core.Rollback()
-	t.finish()
+	released := t.finish()
+	if released == nil {
+		return
+	}
+	select {
+	case <-released:
+	case <-time.After(rollbackWait):
+	}
 }
 
-// finish releases the locks that are left, in the background if there aren't too many such transactions.
-func (t *Txn) finish() {
+// finish releases the locks that are left, in the background if there aren't too many such
+// transactions. The channel is closed when that work has ended, and is nil if none was started.
+func (t *Txn) finish() (released <-chan struct{}) {
 	if t.stopBeats != nil {
 		t.stopBeats()
 	}
 	if t.released || !t.core.Unfinished() {
-		return
+		return nil
 	}
 	t.released = true
 	release := func() {
@@ -230,12 +280,15 @@ func (t *Txn) finish() {
 	}
 	if !t.c.unfinished.TryAcquire(1) {
 		release()
-		return
+		return nil
 	}
+	done := make(chan struct{})
 	go func() {
+		defer close(done)
 		defer t.c.unfinished.Release(1)
 		release()
 	}()
+	return done
 }
 
 // keepLocks sends heartbeats until the transaction ends. A short transaction needs none.

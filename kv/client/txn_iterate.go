@@ -21,7 +21,7 @@ func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, err
 	if err != nil {
 		return func(yield func(Pair, error) bool) { yield(Pair{}, err) }
 	}
-	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts, math.MaxInt))
+	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.reader().Snapshot}, opts, math.MaxInt))
 }
 
 // IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an error. The stores refuse it once the
@@ -45,7 +45,7 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 			stored++
 		}
 	}
-	return firstPairs(merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.core.Snapshot}, opts, stored)), limit)
+	return firstPairs(merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.reader().Snapshot}, opts, stored)), limit)
 }
 
 // beginScan returns the transaction's changes in a range, in the order of the scan.

@@ -275,7 +275,7 @@ func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS
 func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	found := map[string]txn.LockedKey{}
 	err := run(ctx, s.c, job[txn.LockKey]{
-		what: fmt.Sprintf("lock %d keys", len(req.Keys)), effect: repeatable,
+		what: fmt.Sprintf("lock %d keys", len(req.Keys)), effect: repeatable, ordered: true,
 		key:  func(k txn.LockKey) []byte { return txnKey(k.Key) },
 		size: func(k txn.LockKey) int { return len(k.Key) },
 		build: func(part []txn.LockKey) builder {

@@ -126,12 +126,27 @@ func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	})
 }
 
-func TestReadSoonPassesALongCommitInTwoPhases(t *testing.T) {
+func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		meetLock(t, cluster, client.TwoPhase, time.Second, func(txn *client.Txn) {
 			begun := time.Now()
 			assert.Equal(t, "none", get(t, txn, "a"))
-			assert.Equal(t, 20*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
+			assert.Equal(t, 100*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
 		})
+	})
+}
+
+func TestReadPassesALargeCommitAtOnce(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		writer := begin(t, c)
+		for i := range 300 {
+			require.NoError(t, set(writer, "a"+strconv.Itoa(i), "new"))
+		}
+		require.NoError(t, writer.CommitAndDie(t.Context(), client.Prewrite))
+		reader := begin(t, c)
+		begun := time.Now()
+		assert.Equal(t, "none", get(t, reader, "a7"))
+		assert.Equal(t, 3*latency, time.Since(begun), "read, check the status, read")
 	})
 }

@@ -301,6 +301,19 @@ func (n *Node) warnWithoutDetector(detect func(context.Context, lockwait.Wait) e
 	}
 }
 
+// followFirstRegion keeps the detector active while the store leads the first region.
+func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detector) {
+	leadsFirst := func(v replica.View) bool { return v.Leads() && len(v.Region.Range.Start) == 0 }
+	for ctx.Err() == nil {
+		changed := s.Changed()
+		detector.SetActive(slices.ContainsFunc(s.Views(), leadsFirst))
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // serve answers clients, other stores, and the status page.
 func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
@@ -325,7 +338,9 @@ func (n *Node) serve(s storage, p ports) {
 		grpc.WaitForHandlers(true), grpc.ConnectionTimeout(listener.HandshakeTimeout),
 	})...)
 	service.Register(g)
-	deadlock.NewDetector().Register(g)
+	detector := deadlock.NewDetector()
+	detector.Register(g)
+	n.goUntilClosed(func(ctx context.Context) { followFirstRegion(ctx, s, detector) })
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	reflection.Register(g)

@@ -30,9 +30,26 @@ type sortedViews struct {
 
 // cell is what is known of one region.
 type cell struct {
-	view  atomic.Pointer[replica.View]
-	meter meter
-	used  atomic.Int64 // the time of the last event store.Used
+	view    atomic.Pointer[replica.View]
+	changed atomic.Pointer[chan struct{}] // see RegionChanged
+	meter   meter
+	used    atomic.Int64 // the time of the last event store.Used
+}
+
+// RegionChanged returns a channel that is closed when the region next gets another leader or
+// another epoch, or leaves this store.
+func (s *RaftStore) RegionChanged(regionID uint64) <-chan struct{} {
+	if c := s.views.cell(regionID); c != nil {
+		return *c.changed.Load()
+	}
+	gone := make(chan struct{})
+	close(gone)
+	return gone
+}
+
+// notify closes the channel, and puts a new one in its place.
+func notify(changed *atomic.Pointer[chan struct{}]) {
+	close(*changed.Swap(new(make(chan struct{}))))
 }
 
 // reportUse keeps a region from hibernating while it serves lease reads.
@@ -76,24 +93,32 @@ func (v *views) publish(published []replica.View) {
 	changed := false
 	for i := range published {
 		view := new(published[i])
+		c := v.cell(view.Region.ID)
 		if view.Removed {
 			v.regions.Delete(view.Region.ID)
+			if c != nil {
+				close(*c.changed.Load())
+			}
 			changed = true
 			continue
 		}
-		c := v.cell(view.Region.ID)
 		if c == nil {
 			c = &cell{}
+			c.changed.Store(new(make(chan struct{})))
 			v.regions.Store(view.Region.ID, c)
 		}
 		old := c.view.Swap(view)
-		changed = changed || old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch ||
+		if old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch {
+			notify(&c.changed)
+			changed = true
+			continue
+		}
+		changed = changed ||
 			len(old.Learners) != len(view.Learners) || len(old.Pending) != len(view.Pending) || len(old.Down) != len(view.Down)
 	}
 	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {
-		next := make(chan struct{})
-		close(*v.changed.Swap(&next))
+		notify(&v.changed)
 	}
 }
 

@@ -112,7 +112,8 @@ func checkBackup(req *brpb.BackupRequest) error {
 // save writes the pairs at ts of a range of encoded keys into a file in dir.
 func (b backupService) save(ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string) *brpb.BackupResponse {
 	res := &brpb.BackupResponse{}
-	err := b.server.readAt(ctx, rc, ts, nil, func(snap engine.Snapshot, read txn.Read) (err error) {
+	read := readOptions(rc, ts)
+	err := b.server.query(ctx, rc, txn.Reading(ts), span{}, func(snap engine.Snapshot) (err error) {
 		if res.StartKey, err = userBound(keys.Start); err != nil {
 			return err
 		}

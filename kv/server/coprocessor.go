@@ -25,8 +25,9 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 		task.Ranges = append(task.Ranges, region.Range{Start: r.GetStart(), End: r.GetEnd()})
 	}
 	var result coprocessor.Result
-	err := s.readAt(ctx, req.GetContext(), req.GetStartTs(), nil, func(snap engine.Snapshot, read txn.Read) (err error) {
-		task.Read = read
+	task.Read = readOptions(req.GetContext(), req.GetStartTs())
+	scanned := spanOf(task.Ranges)
+	err := s.query(ctx, req.GetContext(), txn.Reading(task.Read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		result, err = coprocessor.Run(snap, task)
 		return cmp.Or(checkReadTS(snap, task, result), err)
 	})

@@ -105,12 +105,17 @@ func (s *Server) evaluate(
 		return nil, nil, err
 	}
 	defer snap.Close()
+	batch, err := f(limited(ctx, snap), cf)
+	return batch, inTermOf(snap, rc), err
+}
+
+// inTermOf returns a context whose write fails unless this peer still leads in the snapshot's term.
+func inTermOf(snap engine.Snapshot, rc *kvrpcpb.Context) *kvrpcpb.Context {
 	if t, ok := snap.(termSnapshot); ok {
 		rc = proto.CloneOf(rc)
 		rc.Term = t.Term()
 	}
-	batch, err := f(limited(ctx, snap), cf)
-	return batch, rc, err
+	return rc
 }
 
 // latchShared latches what the batch writes: its keys, or the range that it deletes.

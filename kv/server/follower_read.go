@@ -31,18 +31,16 @@ func leaderOnly(rc *kvrpcpb.Context) *kvrpcpb.Context {
 	return rc
 }
 
-// readAnyReplica is readSnapshot for a read at ts. A follower serves it if the client allows that and the leader has accepted the
-// timestamp. Otherwise the client gets NotLeaderError, and asks the leader itself.
-func (s *Server) readAnyReplica(ctx context.Context, rc *kvrpcpb.Context, ts uint64, f func(engine.Snapshot) error) error {
-	err := s.readSnapshot(ctx, leaderOnly(rc), f)
-	if !rc.GetReplicaRead() {
-		return err
+// snapshotOfAnyReplica returns the snapshot for a read at ts. A follower serves it if the client
+// allows that and the leader has accepted the timestamp. Otherwise the client gets NotLeaderError,
+// and asks the leader itself.
+func (s *Server) snapshotOfAnyReplica(ctx context.Context, rc *kvrpcpb.Context, ts uint64) (engine.Snapshot, error) {
+	snap, err := s.storage.Snapshot(ctx, leaderOnly(rc))
+	follower, isFollower := errors.AsType[*region.NotLeaderError](err)
+	if isFollower && rc.GetReplicaRead() && s.announceRead(ctx, rc, follower.Leader, ts) {
+		return s.storage.Snapshot(ctx, rc)
 	}
-	var follower *region.NotLeaderError
-	if errors.As(err, &follower) && s.announceRead(ctx, rc, follower.Leader, ts) {
-		return s.readSnapshot(ctx, rc, f)
-	}
-	return err
+	return snap, err
 }
 
 // announceRead reports whether the leader has served an empty read at ts.

@@ -21,10 +21,8 @@ func (s *Server) SetSafePoint(at uint64) { s.timestamps.SetSafePoint(at) }
 // KvGC removes the versions of a region that no reader at or above the safe point sees. All locks up to there must have been
 // resolved. A safe point of the future is refused: it would stay in the data, and no transaction could begin below it.
 func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error) {
-	if s.timestamp != nil {
-		if err := s.timestamps.CheckAllocated(req.GetSafePoint(), func() (uint64, error) { return s.timestamp(ctx) }); err != nil {
-			return nil, err
-		}
+	if err := s.checkAllocated(ctx, req.GetSafePoint()); err != nil {
+		return nil, err
 	}
 	return &kvrpcpb.GCResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Access{},
 		func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {

@@ -288,10 +288,8 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 	for i, v := range versions {
 		keys[i], newest = v.Key, max(newest, v.CommitTS)
 	}
-	if s.timestamp != nil {
-		if err := s.timestamps.CheckAllocated(newest, func() (uint64, error) { return s.timestamp(ctx) }); err != nil {
-			return err
-		}
+	if err := s.checkAllocated(ctx, newest); err != nil {
+		return err
 	}
 	return s.readModifyWrite(ctx, rc, "", keys, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
 		return txn.Import(snap, versions)

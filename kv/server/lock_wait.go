@@ -1,4 +1,5 @@
-// Waiting for the locks of transactions. Package lockwait decides; this file has the goroutines and the clock.
+// Waiting for the locks of transactions. Package lockwait decides; this file has the goroutines and
+// the clock.
 
 package server
 
@@ -19,24 +20,32 @@ import (
 )
 
 const (
-	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds, and tens of them in a busy store.
-	// A lock that stays longer may belong to a dead client: the request's client has to ask the primary.
+	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds,
+	// and tens of them in a busy store. A lock that stays longer may belong to a dead client: the
+	// request's client has to ask the primary.
 	briefWait = 100 * time.Millisecond
-	// passableWait is the bound for a read whose client can pass the lock by asking the primary (txn.MinCommitTSPushed).
-	passableWait = 20 * time.Millisecond
-	// detectDelay is how long a request waits before its store checks for deadlocks with requests on other stores. Most waits are shorter.
-	detectDelay = 50 * time.Millisecond
-	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in TiKV. The client then checks
-	// whether that transaction is alive, and sends the request again.
+	// largeCommit is the number of keys in a region from which a commit takes too long for a read
+	// that can pass its locks by asking the primary (txn.MinCommitTSPushed).
+	largeCommit = 256
+	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
+	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
 	holderWait = time.Second
 	// queueWait bounds how long such a request keeps its place in a queue that moves.
 	queueWait = 10 * time.Second
-	// maxQueued bounds the requests that wait for pessimistic locks. If they filled a stream, the commit for which they wait would
-	// be stuck behind them.
+	// maxQueued bounds the requests that wait for pessimistic locks. If they filled a stream, the
+	// commit for which they wait would be stuck behind them.
 	maxQueued = streamRequests * 3 / 4
 )
 
-// errQueueFull refuses a request that has had no effect.
+// How a wait ends, as the metrics name it.
+const (
+	waitReleased      = "released"
+	waitRegionChanged = "region_changed"
+	waitDeadlock      = "deadlock"
+	waitTimeout       = "timeout"
+)
+
+// errQueueFull refuses a request for locks. Its client sends it again.
 var errQueueFull = &region.BusyError{Reason: "too many requests wait for locks"}
 
 // lockWaits holds the requests that wait for locks. Its methods may be called from any goroutine.
@@ -55,20 +64,8 @@ func (w *lockWaits) with(f func(*lockwait.Table)) {
 	f(w.table)
 }
 
-// request returns a request for the table, the channel that wakes it, and the function to call at its end.
-func (w *lockWaits) request(startTS uint64, tag []byte) (r *lockwait.Request, woken <-chan struct{}, leave func()) {
-	wake := make(chan struct{}, 1)
-	r = &lockwait.Request{StartTS: startTS, Tag: tag, Wake: func() {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
-	}}
-	return r, wake, func() { w.with(func(t *lockwait.Table) { t.Leave(r) }) }
-}
-
-// timeout returns how long a request with this wait_timeout may wait: the client gives milliseconds, 0 for the default, or a
-// negative number for not at all.
+// timeout returns how long a request with this wait_timeout may wait: the client gives
+// milliseconds, 0 for the default, or a negative number for not at all.
 func (w *lockWaits) timeout(millis int64) time.Duration {
 	if millis == 0 {
 		return w.holder
@@ -76,43 +73,83 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 	return time.Duration(min(max(millis, 0), queueWait.Milliseconds())) * time.Millisecond
 }
 
-// waitBriefly runs attempt, which is a read or a prewrite, and returns its error. If attempt returns a lock that is released soon,
-// it runs again (doc/optimizations/brief-lock-waits.md). kind is "read" or "prewrite".
-func (s *Server) waitBriefly(ctx context.Context, rc *kvrpcpb.Context, kind string, attempt func() (*txn.KeyIsLockedError, error)) error {
-	locked, err := attempt()
-	if locked == nil || s.lockWaits.brief == 0 {
-		return err
+// waiter is a request of the table, with the channel that wakes its goroutine.
+type waiter struct {
+	lockwait.Request
+	woken chan struct{}
+}
+
+func newWaiter() *waiter {
+	w := &waiter{woken: make(chan struct{}, 1)}
+	w.Wake = func() { signal(w.woken) }
+	return w
+}
+
+// signal fills a channel of capacity one, unless it is full.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	r, woken, leave := s.lockWaits.request(0, nil)
-	defer leave()
-	timeout := s.lockWaits.brief
-	if kind == "read" && !locked.Lock.AsyncCommit && locked.Lock.MinCommitTS > 0 {
-		timeout = min(timeout, passableWait)
+}
+
+func (w *lockWaits) leave(r *waiter) { w.with(func(t *lockwait.Table) { t.Leave(&r.Request) }) }
+
+// regionChanged returns a channel that is closed when the region gets another leader or epoch. The
+// lock may then be released on another store, which can't wake the request.
+func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
+	if storage, ok := s.storage.(changingStorage); ok {
+		return storage.RegionChanged(rc.GetRegionId())
 	}
-	limit, cancel := context.WithTimeout(ctx, timeout)
+	return nil
+}
+
+// waitBriefly waits until the lock that a read or a prewrite has met is released, and reports
+// whether the request should run again (doc/optimizations/brief-lock-waits.md). The kind is "read"
+// or "prewrite". All waits of a request count from the time since.
+func (s *Server) waitBriefly(
+	ctx context.Context, rc *kvrpcpb.Context, kind string, since time.Time, locked *txn.KeyIsLockedError,
+) (again bool) {
+	lock := locked.Lock
+	if kind == "read" && !lock.AsyncCommit && lock.MinCommitTS > 0 && lock.TxnSize >= largeCommit {
+		return false
+	}
+	if s.lockWaits.brief == 0 || reservationOf(ctx).held() { // a large read would keep its memory
+		return false
+	}
+	ctx, cancel := context.WithDeadline(ctx, since.Add(s.lockWaits.brief))
 	defer cancel()
-	for ; locked != nil && limit.Err() == nil && !reservationOf(ctx).held(); locked, err = attempt() {
-		s.lockWaits.with(func(t *lockwait.Table) { t.Watch(r, locked.Key) })
-		stays, readErr := s.stillLocked(limit, rc, locked)
-		if readErr != nil { // such as on a follower, where no command wakes the request
-			break
-		}
-		if !stays {
-			continue
-		}
-		select {
-		case <-woken:
-			s.metrics.waited(kind, "released")
-		case <-limit.Done():
-			s.metrics.waited(kind, "timeout")
-			return err
-		}
+
+	w := newWaiter()
+	defer s.lockWaits.leave(w)
+	s.lockWaits.with(func(t *lockwait.Table) { t.Watch(&w.Request, locked.Key) })
+	regionChanged := s.regionChanged(rc)
+
+	// The lock may have been released before the request was in the table.
+	stays, err := s.stillLocked(ctx, rc, locked)
+	if err != nil && ctx.Err() == nil { // such as on a follower, where no command wakes the request
+		return false
 	}
-	return err
+	if err == nil && !stays {
+		return true
+	}
+	select {
+	case <-w.woken:
+		s.metrics.waited(kind, waitReleased)
+		return true
+	case <-regionChanged:
+		s.metrics.waited(kind, waitRegionChanged)
+		return true
+	case <-ctx.Done():
+		s.metrics.waited(kind, waitTimeout)
+		return false
+	}
 }
 
 // stillLocked reports whether the leader has the lock now. Errors come from readSnapshot.
-func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *txn.KeyIsLockedError) (stays bool, err error) {
+func (s *Server) stillLocked(
+	ctx context.Context, rc *kvrpcpb.Context, locked *txn.KeyIsLockedError,
+) (stays bool, err error) {
 	err = s.readSnapshot(ctx, leaderOnly(rc), func(snap engine.Snapshot) error {
 		reader := mvcc.NewReader(snap)
 		defer reader.Close()
@@ -123,76 +160,160 @@ func (s *Server) stillLocked(ctx context.Context, rc *kvrpcpb.Context, locked *t
 	return stays, err
 }
 
-// lockKeys executes txn.LockKeys until it succeeds, fails for a reason other than a lock, or has waited long enough. Errors:
-// txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any error from execute.
-func (s *Server) lockKeys(ctx context.Context, req *kvrpcpb.PessimisticLockRequest, lock txn.LockRequest, keys [][]byte) ([]txn.LockedKey, error) {
-	r, woken, leave := s.lockWaits.request(lock.StartTS, req.GetContext().GetResourceGroupTag())
-	defer leave()
-	begun, timeout := time.Now(), s.lockWaits.timeout(req.GetWaitTimeout())
-	var waited time.Duration
-	var slowHolder uint64 // the transaction that had the lock before the last wait, if that wait has timed out
-	for counted := false; ; counted = true {
-		var locked []txn.LockedKey
-		var wait *lockwait.Wait
-		// The time to live counts from the start of the transaction: without this, a lock might expire before it is granted.
-		lock.TTL = max(req.GetLockTtl(), req.GetLockTtl()+uint64(waited.Milliseconds()))
-		err := s.execute(ctx, req.GetContext(), lock.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-			var deadlock error
-			if locked, batch, err = txn.LockKeys(snap, lock); waited < timeout {
-				s.lockWaits.with(func(t *lockwait.Table) { wait, deadlock = t.Enqueue(r, lock.Keys, err) })
-			}
-			if err = cmp.Or(deadlock, err, checkLockedValues(locked)); err != nil || wait != nil {
-				return nil, err
-			}
-			return batch, nil
-		})
-		if wait == nil || err != nil && wait.LockedBy == slowHolder {
-			return locked, err
+// lockKeys locks the keys of a request, and waits for other transactions for at most the timeout.
+// Errors: txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any error
+// from execute. After an error, a request with Force may have locked its first keys.
+func (s *Server) lockKeys(
+	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, timeout time.Duration,
+) ([]txn.LockedKey, error) {
+	w := newWaiter()
+	w.StartTS = req.StartTS
+	w.Tag = rc.GetResourceGroupTag()
+	defer s.lockWaits.leave(w)
+
+	var locked []txn.LockedKey
+	begun := time.Now()
+	ttl := req.TTL
+	mayWait := timeout > 0
+	for {
+		regionChanged := s.regionChanged(rc)
+		some, queued, err := s.lockOrEnqueue(ctx, rc, req, w, mayWait)
+		if queued {
+			mayWait, err = s.awaitTurn(ctx, w, req.First, begun.Add(timeout), regionChanged)
 		}
-		if !counted {
-			defer s.lockWaits.queued.Add(-1)
-			if s.lockWaits.queued.Add(1) > maxQueued {
-				return nil, errQueueFull
-			}
-		}
-		deadlock, stop := s.detectDeadlock(ctx, *wait, lock.First)
-		outcome := "released"
-		err, slowHolder = nil, 0
-		select {
-		case <-woken:
-		case <-time.After(min(s.lockWaits.holder, timeout-waited)):
-			outcome, slowHolder = "timeout", wait.LockedBy
-		case err = <-deadlock:
-			outcome = "deadlock"
-		case <-ctx.Done():
-			outcome, err = "timeout", context.Cause(ctx)
-		}
-		stop()
-		s.metrics.waited("lock", outcome)
-		if waited = time.Since(begun); err != nil {
+		locked = append(locked, some...)
+		if err := cmp.Or(err, checkLockedValues(locked)); err != nil {
 			return nil, err
+		}
+		req.Keys = req.Keys[len(some):]
+		if len(req.Keys) == 0 {
+			return locked, nil
+		}
+		// The time to live counts from the start of the transaction. Without the time of the wait, a
+		// lock might expire before it is granted. The maximum guards against an overflow.
+		req.TTL = max(ttl, ttl+uint64(time.Since(begun).Milliseconds()))
+	}
+}
+
+// lockOrEnqueue executes txn.LockKeys once. It either locks the first keys of the request, usually
+// all of them, or puts the request into a queue.
+func (s *Server) lockOrEnqueue(
+	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, w *waiter, mayWait bool,
+) (locked []txn.LockedKey, queued bool, err error) {
+	keys := make([][]byte, len(req.Keys))
+	for i, k := range req.Keys {
+		keys[i] = k.Key
+	}
+	err = s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		locked, batch, err = txn.LockKeys(snap, req)
+		if !mayWait {
+			return batch, cmp.Or(err, checkLockedValues(locked))
+		}
+		var free int
+		s.lockWaits.with(func(t *lockwait.Table) { free = t.Free(&w.Request, req.Keys, err) })
+		if req.Force && 0 < free && free < len(req.Keys) {
+			// A request that waited until all its keys are free at once could wait for ever.
+			req.Keys = req.Keys[:free]
+			locked, batch, err = txn.LockKeys(snap, req)
+		}
+		var wait *lockwait.Wait
+		var deadlock error
+		s.lockWaits.with(func(t *lockwait.Table) { wait, deadlock = t.Enqueue(&w.Request, req.Keys, err) })
+		if wait != nil {
+			queued = true
+			return nil, nil
+		}
+		return batch, cmp.Or(deadlock, err, checkLockedValues(locked))
+	})
+	if queued {
+		return nil, true, nil
+	}
+	return locked, false, err
+}
+
+// awaitTurn waits until a request in a queue should run again. It reports whether the request may
+// then wait once more. Errors: lockwait.DeadlockError, errQueueFull, the cause of ctx.
+func (s *Server) awaitTurn(
+	ctx context.Context, w *waiter, firstLock bool, deadline time.Time, regionChanged <-chan struct{},
+) (mayWait bool, err error) {
+	defer s.lockWaits.queued.Add(-1)
+	if s.lockWaits.queued.Add(1) > maxQueued {
+		return false, errQueueFull
+	}
+	// No transaction waits for one that asks for its first lock, so that request is in no cycle.
+	var deadlock <-chan error
+	if s.deadlock != nil && !firstLock {
+		reporting, stop := context.WithCancel(ctx)
+		defer stop()
+		deadlock = s.reportWait(reporting, w)
+	}
+	holder := s.currentWait(w).LockedBy
+	for {
+		select {
+		case <-w.woken:
+			s.metrics.waited("lock", waitReleased)
+			return true, nil
+		case <-regionChanged:
+			s.metrics.waited("lock", waitRegionChanged)
+			return true, nil
+		case err := <-deadlock:
+			s.metrics.waited("lock", waitDeadlock)
+			return false, err
+		case <-ctx.Done():
+			s.metrics.waited("lock", waitTimeout)
+			return false, context.Cause(ctx)
+		case <-time.After(min(s.lockWaits.holder, time.Until(deadline))):
+			before := holder
+			holder = s.currentWait(w).LockedBy
+			if holder == before || !time.Now().Before(deadline) {
+				s.metrics.waited("lock", waitTimeout)
+				return false, nil
+			}
 		}
 	}
 }
 
-// detectDeadlock finds out whether a request is in a deadlock with requests on other stores, until stop is called. If so, the channel gets
-// the DeadlockError. No transaction waits for one that asks for its first lock, so that request needs no check.
-func (s *Server) detectDeadlock(ctx context.Context, wait lockwait.Wait, firstLock bool) (deadlock <-chan error, stop func()) {
-	if s.deadlock == nil || firstLock {
-		return nil, func() {}
-	}
-	found := make(chan error, 1)
-	ctx, cancel := context.WithCancel(ctx)
-	timer := time.AfterFunc(detectDelay, func() {
-		if err := s.deadlock(ctx, wait); errors.As(err, new(*lockwait.DeadlockError)) {
-			found <- err
+// currentWait returns the wait of a request in a queue, with the present holder of its key.
+func (s *Server) currentWait(w *waiter) (wait lockwait.Wait) {
+	s.lockWaits.with(func(*lockwait.Table) { wait = w.Wait() })
+	return wait
+}
+
+// reportWait tells the cluster's deadlock detector for which transaction a request waits, and again
+// after each hand-over of the lock, until ctx ends. The channel gets a lockwait.DeadlockError if
+// the wait closes a cycle.
+func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
+	deadlock := make(chan error, 1)
+	handedOver := make(chan struct{}, 1)
+	s.lockWaits.with(func(*lockwait.Table) { w.HandedOver = func() { signal(handedOver) } })
+	report := func(ctx context.Context, wait lockwait.Wait) {
+		if err := s.deadlock(ctx, wait); errors.As(err, new(*lockwait.DeadlockError)) && ctx.Err() == nil {
+			select {
+			case deadlock <- err:
+			default:
+			}
 		}
-	})
-	return found, func() { timer.Stop(); cancel() }
+	}
+	go func() {
+		for ctx.Err() == nil {
+			untilHandOver, withdraw := context.WithCancel(ctx)
+			if wait := s.currentWait(w); wait.LockedBy != wait.StartTS {
+				go report(untilHandOver, wait)
+			}
+			select {
+			case <-handedOver:
+			case <-ctx.Done():
+			}
+			withdraw()
+		}
+	}()
+	return deadlock
 }
 
 // GetLockWaitInfo returns the requests that wait for pessimistic locks in this store.
-func (s *Server) GetLockWaitInfo(context.Context, *kvrpcpb.GetLockWaitInfoRequest) (*kvrpcpb.GetLockWaitInfoResponse, error) {
+func (s *Server) GetLockWaitInfo(
+	context.Context, *kvrpcpb.GetLockWaitInfoRequest,
+) (*kvrpcpb.GetLockWaitInfoResponse, error) {
 	var waits []lockwait.Wait
 	s.lockWaits.with(func(t *lockwait.Table) { waits = t.Waits() })
 	return &kvrpcpb.GetLockWaitInfoResponse{Entries: waitsToWire(waits)}, nil

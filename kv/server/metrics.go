@@ -63,7 +63,7 @@ func NewMetrics() *Metrics {
 		}),
 		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tinykv_lock_waits_total",
-			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, lock) and outcome (released, timeout, deadlock).",
+			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, lock) and outcome (released, region_changed, deadlock, timeout).",
 		}, []string{"request", "outcome"}),
 		results: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tikv_coprocessor_response_bytes",

@@ -52,21 +52,20 @@ const defaultMaxRequests = 4096
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
-	storage           Storage
-	latches           *latch.Table
-	lockWaits         *lockWaits
-	fastCommits       *fastCommits
-	timestamps        txn.Timestamps
-	clock             func() time.Time
-	log               *slog.Logger
-	metrics           *Metrics
-	inFlight          chan struct{} // one element for each request in progress
-	memory            *responseMemory
-	rawOnly           bool                                       // see Options
-	timestamp         func(context.Context) (uint64, error)      // see Options
-	expectedTimestamp func() uint64                              // may be nil
-	deadlock          func(context.Context, lockwait.Wait) error // see Options
-	storeID           uint64                                     // see Options
+	storage     Storage
+	latches     *latch.Table
+	lockWaits   *lockWaits
+	fastCommits *fastCommits
+	timestamps  txn.Timestamps
+	scheduler   *schedulerLink
+	clock       func() time.Time
+	log         *slog.Logger
+	metrics     *Metrics
+	inFlight    chan struct{} // one element for each request in progress
+	memory      *responseMemory
+	rawOnly     bool                                       // see Options
+	deadlock    func(context.Context, lockwait.Wait) error // see Options
+	storeID     uint64                                     // see Options
 
 	connect func(context.Context, uint64) (tikvpb.TikvClient, error) // see Options
 
@@ -80,23 +79,22 @@ type Server struct {
 // New returns a server over storage. The caller still has to close the storage.
 func New(storage Storage, options Options) *Server {
 	s := &Server{
-		storage:           storage,
-		latches:           latch.New(),
-		lockWaits:         &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
-		fastCommits:       &fastCommits{keys: latch.New()},
-		timestamp:         options.Timestamp,
-		expectedTimestamp: options.ExpectedTimestamp,
-		clock:             options.Now,
-		log:               options.Logger,
-		metrics:           options.Metrics,
-		memory:            newResponseMemory(),
-		rawOnly:           options.RawOnly,
-		deadlock:          options.Deadlock,
-		connect:           options.Connect,
-		importDir:         options.ImportDir,
-		checkSpace:        options.CheckSpace,
-		storeID:           options.StoreID,
-		stopping:          make(chan struct{}),
+		storage:     storage,
+		latches:     latch.New(),
+		lockWaits:   &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
+		fastCommits: &fastCommits{byRegion: map[uint64][]*fastCommit{}},
+		scheduler:   &schedulerLink{timestamp: options.Timestamp, expected: options.ExpectedTimestamp},
+		clock:       options.Now,
+		log:         options.Logger,
+		metrics:     options.Metrics,
+		memory:      newResponseMemory(),
+		rawOnly:     options.RawOnly,
+		deadlock:    options.Deadlock,
+		connect:     options.Connect,
+		importDir:   options.ImportDir,
+		checkSpace:  options.CheckSpace,
+		storeID:     options.StoreID,
+		stopping:    make(chan struct{}),
 	}
 	if options.NoBriefWaits {
 		s.lockWaits.brief = 0

@@ -35,6 +35,12 @@ type termSnapshot interface {
 	Term() uint64
 }
 
+// changingStorage is a Storage whose regions get other leaders and epochs.
+type changingStorage interface {
+	// RegionChanged returns a channel that is closed at the next such change of a region.
+	RegionChanged(regionID uint64) <-chan struct{}
+}
+
 // Leader is a Storage that knows which regions it leads.
 type Leader interface {
 	// Contexts returns a request context for each of them.

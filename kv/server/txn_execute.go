@@ -1,9 +1,11 @@
-// How a transactional call writes: latches, a snapshot, the batch, and then the requests that wait for its locks.
+// The two recipes of transactional calls: execute writes, and query reads.
 
 package server
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
@@ -14,31 +16,95 @@ import (
 // A command returns what to write, given what it reads. A nil or empty batch writes nothing.
 type command func(engine.Snapshot) (*engine.Batch, error)
 
-// execute runs a command and writes its batch, as one step: no other command writes the keys in between.
-// Errors: errRawOnly, txn.TooOldError, those of f, that of ctx, those of the storage.
+// execute runs a command and writes its batch, as one step: no other command writes the keys in
+// between. Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command) error {
-	if s.rawOnly {
-		return errRawOnly
-	}
+	// 1. Observe the command's timestamps, so that later fast commits land above them.
 	if err := s.admit(ctx, access); err != nil {
 		return err
 	}
+
+	// 2. Latch the keys, which keeps other commands away until the write has ended. A fast commit
+	// keeps readers away, too, before it chooses its timestamp.
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err
 	}
 	defer release()
-	batch, rc, err := s.evaluate(ctx, rc, 0, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
-		return s.timestamps.Run(snap, access, f)
-	})
+	if access.Fast {
+		withdraw := s.fastCommits.announce(rc.GetRegionId(), keys)
+		defer withdraw()
+	}
+
+	// 3. Take the snapshot. It has the writes of all commands that held these latches before.
+	rc = leaderOnly(rc)
+	snap, err := s.storage.Snapshot(ctx, rc)
+	if err != nil {
+		return err
+	}
+	rc = inTermOf(snap, rc)
+
+	// 4. Check the safe point in that snapshot, and run the command.
+	batch, err := s.timestamps.Run(limited(ctx, snap), access, f)
+	_ = snap.Close()
 	if err != nil || batch == nil || batch.Len() == 0 {
 		return err
 	}
+
+	// 5. Write the batch, unless another peer has led the region since the snapshot.
 	if err := s.storage.Write(ctx, rc, batch); err != nil {
 		return err
 	}
+
+	// 6. Wake the requests that wait for the locks that the batch has removed.
 	s.lockWaits.with(func(t *lockwait.Table) { t.Written(batch, access.StartTS) })
 	return nil
+}
+
+// query runs f on a snapshot that has every commit in the span at or below the read's timestamp. If
+// f returns a txn.KeyIsLockedError and the lock is released soon, f runs again on a new snapshot.
+// Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
+func (s *Server) query(
+	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, read span, f func(engine.Snapshot) error,
+) error {
+	// 1. Observe the timestamp, so that later fast commits land above it.
+	if err := s.admit(ctx, access); err != nil {
+		return err
+	}
+
+	// 2. Wait for the fast commits that may have chosen a lower timestamp.
+	if err := s.fastCommits.await(ctx, rc.GetRegionId(), read); err != nil {
+		return err
+	}
+
+	for begun := time.Now(); ; {
+		// 3. Take the snapshot.
+		snap, err := s.snapshotOfAnyReplica(ctx, rc, access.StartTS)
+		if err != nil {
+			return err
+		}
+
+		// 4. Check the safe point in that snapshot, and read.
+		if err = s.timestamps.CheckSafePoint(snap, access); err == nil {
+			err = f(limited(ctx, snap))
+		}
+		_ = snap.Close()
+
+		// 5. If a lock is in the way, wait for its release.
+		locked, isLocked := errors.AsType[*txn.KeyIsLockedError](err)
+		if !isLocked || !s.waitBriefly(ctx, rc, "read", begun, locked) {
+			return err
+		}
+	}
+}
+
+// readSnapshot runs f on one snapshot. It is for calls that look at records without a timestamp of
+// their own. Errors: errRawOnly, and the errors of read.
+func (s *Server) readSnapshot(ctx context.Context, rc *kvrpcpb.Context, f func(engine.Snapshot) error) error {
+	if s.rawOnly {
+		return errRawOnly
+	}
+	return s.read(ctx, rc, "", func(snap engine.Snapshot, _ engine.CF) error { return f(snap) })
 }
 
 // A finder returns the first keys from start on that a command is about, and where to continue, or nil at the end of the region.

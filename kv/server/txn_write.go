@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -50,16 +51,34 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 			prewrite.Mutations[c.GetIndex()].ForUpdateTS = c.GetExpectedForUpdateTs()
 		}
 	}
-	var result txn.Prewritten
-	err := s.waitBriefly(ctx, req.GetContext(), "prewrite", func() (_ *txn.KeyIsLockedError, err error) {
-		result, err = s.prewrite(ctx, req.GetContext(), prewrite, keys)
-		return lockwait.PrewriteAwaits(prewrite.StartTS, result), err
-	})
+	result, err := s.prewrite(ctx, req.GetContext(), prewrite, keys)
 	resp := &kvrpcpb.PrewriteResponse{MinCommitTs: result.MinCommitTS, OnePcCommitTs: result.OnePCCommitTS}
 	for _, locked := range result.Locked {
 		resp.Errors = append(resp.Errors, keyError(locked))
 	}
 	return resp, err
+}
+
+// prewrite executes txn.Prewrite, and again after each lock that is released soon. Errors come from
+// execute.
+func (s *Server) prewrite(
+	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
+) (result txn.Prewritten, err error) {
+	leadership := txn.Leadership{RegionID: rc.GetRegionId(), Version: rc.GetRegionEpoch().GetVersion()}
+	for begun := time.Now(); ; {
+		err := s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+			leadership.Term = termOf(snap)
+			result, batch, err = s.timestamps.Prewrite(snap, req, leadership, s.scheduler.allocator(ctx), txn.Prewrite)
+			return batch, err
+		})
+		if err != nil {
+			return txn.Prewritten{}, err
+		}
+		locked := lockwait.PrewriteAwaits(req.StartTS, result)
+		if locked == nil || !s.waitBriefly(ctx, rc, "prewrite", begun, locked) {
+			return result, nil
+		}
+	}
 }
 
 // checkOperations refuses shared locks and whatever else TiKV has added after CheckNotExists.
@@ -194,15 +213,14 @@ func (s *Server) KvPessimisticLock(
 	}
 	lock := txn.LockRequest{
 		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), ForUpdateTS: req.GetForUpdateTs(),
-		MinCommitTS: req.GetMinCommitTs(), ReturnValues: req.GetReturnValues(), OnlyIfExists: req.GetLockOnlyIfExists(),
+		TTL: req.GetLockTtl(), MinCommitTS: req.GetMinCommitTs(),
+		ReturnValues: req.GetReturnValues(), OnlyIfExists: req.GetLockOnlyIfExists(),
 		First: req.GetIsFirstLock(), Force: req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
 	}
-	var keys [][]byte
 	for _, m := range req.GetMutations() {
 		lock.Keys = append(lock.Keys, txn.LockKey{Key: m.GetKey(), NotExists: m.GetAssertion() == kvrpcpb.Assertion_NotExist})
-		keys = append(keys, m.GetKey())
 	}
-	locked, err := s.lockKeys(ctx, req, lock, keys)
+	locked, err := s.lockKeys(ctx, req.GetContext(), lock, s.lockWaits.timeout(req.GetWaitTimeout()))
 	return lockResponse(req, locked), err
 }
 

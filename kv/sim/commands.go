@@ -192,9 +192,8 @@ func (p *process) runCommand(snap engine.Snapshot, a *attempt) reply {
 func (a *attempt) prewrite(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
 	l := txn.Leadership{RegionID: a.region, Term: a.term, Version: a.route.Region.Epoch.Version}
 	allocate := func() (uint64, error) { return a.process.c.scheduler.timestamp(), nil }
-	return a.process.timestamps.Prewrite(req, l, allocate, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
-		return txn.Prewrite(snap, req)
-	})
+	scheduler := txn.Allocator{Allocate: allocate, TryAllocate: allocate}
+	return a.process.timestamps.Prewrite(snap, req, l, scheduler, txn.Prewrite)
 }
 
 // Timestamp implements percolator.Cluster.

@@ -60,6 +60,17 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 	return err
 }
 
+// PrewriteMayWait reports whether the prewrite of the transaction startTS may wait for a lock. The
+// transaction may hold locks in other regions, and no deadlock detector sees such a wait. So it
+// waits only for an older transaction that has begun to commit, which in turn waits only for still
+// older ones (like "wait-die" of Rosenkrantz et al. 1978, with the ages reversed).
+//
+// It doesn't wait for a holder that can only commit above startTS, either. That commit would be a
+// conflict, and meanwhile other transactions would queue up behind this one.
+func PrewriteMayWait(startTS uint64, lock mvcc.Lock) bool {
+	return lock.StartTS < startTS && lock.Kind != mvcc.KindPessimistic && lock.MinCommitTS <= startTS
+}
+
 // pessimisticVerdict returns what the refusal of a key means for a pessimistic transaction that has no lock on it.
 func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error {
 	locked, isLocked := errors.AsType[*KeyIsLockedError](refusal)

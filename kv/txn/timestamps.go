@@ -24,6 +24,8 @@ type Access struct {
 	// StartTS is the transaction that the command is about, or the timestamp of a read. Fast commits must land above it: a command
 	// may leave a rollback record there.
 	StartTS uint64
+	// Fast says that the command may be a fast commit: reads of its keys must wait for its write.
+	Fast bool
 
 	readTS uint64 // fast commits must land above it, too
 	needs  history
@@ -50,7 +52,9 @@ func ScanningLocks(maxTS uint64) Access { return Access{StartTS: maxTS} }
 func Ending(startTS uint64) Access { return Access{StartTS: startTS} }
 
 // Access returns the access of Prewrite.
-func (req *PrewriteRequest) Access() Access { return Access{StartTS: req.StartTS, needs: records} }
+func (req *PrewriteRequest) Access() Access {
+	return Access{StartTS: req.StartTS, Fast: req.AsyncCommit || req.OnePC, needs: records}
+}
 
 // Access returns the access of LockKeys, which reads at ForUpdateTS.
 func (req *LockRequest) Access() Access {
@@ -126,20 +130,22 @@ func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 // Run runs a command on snap and returns its batch, unless garbage collection may have removed records that the command needs.
 // Errors: TooOldError; those of the command and of the snapshot.
 func (t *Timestamps) Run(snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error)) (*engine.Batch, error) {
-	if err := t.checkSafePoint(snap, a); err != nil {
+	if err := t.CheckSafePoint(snap, a); err != nil {
 		return nil, err
 	}
 	batch, err := command(snap)
 	if err != nil && errors.As(err, new(*TxnLockNotFoundError)) {
 		// The client takes this error as the proof of a rollback. It is none if the commit record may have been collected.
-		if tooOld := t.checkSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
+		if tooOld := t.CheckSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
 			return nil, tooOld
 		}
 	}
 	return batch, err
 }
 
-func (t *Timestamps) checkSafePoint(snap engine.Snapshot, a Access) error {
+// CheckSafePoint returns TooOldError if garbage collection may have removed records from snap that
+// a command needs. Run calls it for a command that writes.
+func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 	if a.needs == noHistory {
 		return nil
 	}
@@ -161,29 +167,39 @@ const uncheckedMillis = 10
 // twoPhases is a MaxCommitTS below every commit timestamp.
 const twoPhases = 1
 
-// Prewrite sets req.MaxReadTS and calls prewrite, which calls the function Prewrite on a snapshot that was taken in leadership l.
+// Allocator gets timestamps from the scheduler. The zero value stands for a store without one.
+type Allocator struct {
+	Allocate    func() (uint64, error)
+	TryAllocate func() (uint64, error) // gives up soon, or at once: the caller can do without
+}
+
+// Prewrite sets req.MaxReadTS and calls prewrite, which is the function Prewrite except in tests.
+// The snapshot was taken in leadership l.
 //
-// allocate returns a timestamp of the scheduler. If it is nil or fails, new locks need two phases, but a repeated prewrite still
-// gets the timestamp of the first one. The same holds if the commit would land in the future; then prewrite is called twice.
-// Errors, after which the batch must not be written: those of prewrite, and rarely that of allocate.
+// If the scheduler doesn't answer, new locks need two phases, but a repeated prewrite still gets
+// the timestamp of the first one. The same holds if the commit would land in the future; then
+// prewrite is called twice.
+//
+// After an error the batch must not be written. Errors come from prewrite, rarely from Allocate.
 func (t *Timestamps) Prewrite(
-	req PrewriteRequest, l Leadership, allocate func() (uint64, error), prewrite func(PrewriteRequest) (Prewritten, *engine.Batch, error),
+	snap engine.Snapshot, req PrewriteRequest, l Leadership, scheduler Allocator,
+	prewrite func(engine.Snapshot, PrewriteRequest) (Prewritten, *engine.Batch, error),
 ) (Prewritten, *engine.Batch, error) {
 	if req.AsyncCommit || req.OnePC {
-		if !t.coverEarlierLeaders(l, allocate) {
+		if !t.coverEarlierLeaders(l, scheduler.TryAllocate) {
 			req.MaxCommitTS = twoPhases
 		}
 		req.MaxReadTS = t.maxReadTS.Load()
 	}
-	result, batch, err := prewrite(req)
-	if err == nil && t.inFuture(&req, max(result.MinCommitTS, result.OnePCCommitTS), allocate) {
+	result, batch, err := prewrite(snap, req)
+	if err == nil && t.inFuture(&req, max(result.MinCommitTS, result.OnePCCommitTS), scheduler.TryAllocate) {
 		req.MaxCommitTS = twoPhases
-		result, batch, err = prewrite(req)
+		result, batch, err = prewrite(snap, req)
 	}
-	if err == nil && result.aboveUnseen && allocate != nil {
+	if err == nil && result.aboveUnseen && scheduler.Allocate != nil {
 		// That record may be of a fast commit, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
 		// this transaction could commit there, too.
-		if _, err := allocate(); err != nil {
+		if _, err := scheduler.Allocate(); err != nil {
 			return Prewritten{}, nil, fmt.Errorf("allocate a timestamp for transaction %d: %w", req.StartTS, err)
 		}
 	}

@@ -45,7 +45,8 @@ type Cluster interface {
 	// Resolve ends a transaction on those of the keys that it has locked. A commitTS of 0 rolls it back.
 	Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 
-	// LockKeys locks keys, and returns their values in the order of the request. After an error some may be locked.
+	// LockKeys locks keys in the order of the request, and returns their values in that order. It
+	// sends its parts one after the other. After an error the first keys may be locked.
 	LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error)
 	UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
 )
 
 // Mode says which commits a transaction may use. If the stores refuse a fast commit, the transaction commits in two phases.
@@ -43,7 +44,6 @@ type commit struct {
 	// The fast commits that are still possible.
 	async, onePhase bool
 	unanswered      bool // a copy of a prewrite may still arrive
-	requested       bool // request has been called
 
 	minCommitTS uint64 // the transaction must not commit below it
 	commitTS    uint64
@@ -224,7 +224,7 @@ func (c *commit) prewrite(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := c.checkWait(attempt, locks); err != nil {
+		if err := c.checkWait(ctx, attempt, locks); err != nil {
 			return err
 		}
 		if err := resolve(ctx, c.Cluster, attempt, &txn.Read{}, locks); err != nil {
@@ -234,20 +234,32 @@ func (c *commit) prewrite(ctx context.Context) error {
 	return nil
 }
 
-// checkWait returns a WriteConflictError if the commit should not wait for the locks that an attempt has met. Attempts count from 0.
-//
-// A commit waits only for older transactions, so two commits never wait for each other. TiKV's client has the same rule. It costs
-// little: if the younger transaction commits, this one conflicts with it anyway.
-func (c *commit) checkWait(attempt int, locks []*txn.KeyIsLockedError) error {
-	if attempt == 0 || c.unanswered { // the locks may belong to dead clients, or a copy of the prewrite may still succeed
+// checkWait returns a WriteConflictError if the commit must not wait for the locks that an attempt
+// has met (txn.PrewriteMayWait). Attempts count from 0. Other errors come from the cluster.
+func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsLockedError) error {
+	at := slices.IndexFunc(locks, func(l *txn.KeyIsLockedError) bool {
+		// The holder may be dead. The transaction that replaces this one may wait for a prewritten
+		// lock, and so resolves it. A pessimistic lock must get its check now.
+		if attempt == 0 && l.Lock.Kind == mvcc.KindPessimistic {
+			return false
+		}
+		return !txn.PrewriteMayWait(c.TS, l.Lock)
+	})
+	if at < 0 {
 		return nil
 	}
-	for _, l := range locks {
-		if l.Lock.StartTS > c.TS {
-			return &txn.WriteConflictError{StartTS: c.TS, Key: l.Key, Primary: c.primary, ConflictStartTS: l.Lock.StartTS, Reason: txn.Optimistic}
+	locked := locks[at]
+	if c.unanswered && (c.async || c.onePhase) {
+		// A copy of the prewrite could still commit the transaction. This check either finds that the
+		// copy has locked the key, or leaves a rollback record that stops the copy.
+		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
+		if err != nil || len(status.Locks) > 0 || status.CommitTS > 0 {
+			return err
 		}
 	}
-	return nil
+	return &txn.WriteConflictError{
+		StartTS: c.TS, Key: locked.Key, Primary: c.primary, ConflictStartTS: locked.Lock.StartTS, Reason: txn.Optimistic,
+	}
 }
 
 // request returns the prewrite of some of the mutations.
@@ -257,9 +269,6 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 		MinCommitTS: c.minCommitTS, ForUpdateTS: c.forUpdateTS,
 	}
 	req.AsyncCommit, req.OnePC = c.async, c.onePhase && len(mutations) == len(c.mutations)
-	// A repeated request means that the commit waits for locks. It may hold locks itself, from other parts or from LockKeys.
-	c.blocked.Store(c.requested && (len(mutations) < len(c.mutations) || c.forUpdateTS > 0))
-	c.requested = true
 	if c.async {
 		req.Secondaries = c.keys()[1:]
 	}

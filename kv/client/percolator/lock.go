@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"tinykv/kv/txn"
@@ -24,6 +26,8 @@ const (
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. From then on the
 // transaction sees the newest value of the key, and no other transaction can change it.
 //
+// The keys are locked in their sort order, so two calls never wait for each other.
+//
 // The request has Force. Otherwise the commit that ends its wait would be a conflict, and it would lose its turn.
 //
 // After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends during the wait; errors of the
@@ -33,7 +37,7 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 		return t.failed
 	}
 	req := txn.LockRequest{StartTS: t.TS, MinCommitTS: t.TS + 1, ReturnValues: true, Force: true}
-	for _, key := range keys {
+	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		c, known := t.changes[string(key)]
 		if c.locked {
 			continue
@@ -88,6 +92,21 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 	}
 }
 
+// Keys returns the keys that the transaction has written, has locked, or has tried to lock.
+func (t *Transaction) Keys() (keys [][]byte) {
+	for _, key := range slices.Sorted(maps.Keys(t.changes)) {
+		keys = append(keys, []byte(key))
+	}
+	return keys
+}
+
+// AsOf returns a view for one read: the transaction's changes over the snapshot at ts, which may be
+// later than its start. A transaction that begins with LockKeys needs that. Only a snapshot from
+// after its locks agrees with the values of the locked keys.
+func (t *Transaction) AsOf(ts uint64) *Transaction {
+	return &Transaction{Snapshot: Snapshot{t.Cluster, ts}, changes: t.changes, failed: t.failed}
+}
+
 // choosePrimary returns the primary. If there is none yet, it is this key.
 func (t *Transaction) choosePrimary(key []byte) []byte {
 	t.primary.CompareAndSwap(nil, &key)
@@ -95,12 +114,9 @@ func (t *Transaction) choosePrimary(key []byte) []byte {
 }
 
 // Heartbeat prolongs the life of the transaction's locks, if it has any. Error: TxnNotFoundError, if others have removed them.
-//
-// It extends no locks while Commit waits for another transaction. That transaction may in turn be waiting for this one in
-// LockKeys, and the stores don't detect a deadlock that includes a prewrite. So this transaction's locks must expire.
 func (t *Transaction) Heartbeat(ctx context.Context) error {
 	primary := t.primary.Load()
-	if primary == nil || t.blocked.Load() {
+	if primary == nil {
 		return nil
 	}
 	return t.Cluster.Heartbeat(ctx, *primary, t.TS, t.ttl(heartbeatTTL))

@@ -29,7 +29,6 @@ type Transaction struct {
 	primary     atomic.Pointer[[]byte] // chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
 	forUpdateTS uint64                 // of the last LockKeys; 0: there was none
 	newestLock  uint64                 // the greatest lockedAt of its changes
-	blocked     atomic.Bool            // Commit has locked some keys, and waits for others. Then Heartbeat does nothing.
 
 	failed error   // why the transaction can't continue
 	end    *commit // nil: it has not ended, or had no locks

@@ -81,7 +81,7 @@ var bugs = []struct {
 			}
 			return result, batch, err
 		}
-	}, []string{"lost update", "overwritten"}},
+	}, []string{"lost update", "overwritten", "errors"}},
 
 	{"prewrite ignores rollbacks", func(c *Commands) {
 		c.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {

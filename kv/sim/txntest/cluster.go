@@ -207,9 +207,8 @@ func (c *client) Prewrite(_ context.Context, req txn.PrewriteRequest) (result pe
 		c.addFeatures(&part, contains(keys, req.Primary))
 		return command{text: describe(&part), access: part.Access(), once: true,
 			run: func(snap engine.Snapshot, r *region) (any, *engine.Batch, error) {
-				return c.stores[r.store].Prewrite(part, r.Leadership, c.timestamp, func(req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
-					return c.Commands.Prewrite(snap, req)
-				})
+				scheduler := txn.Allocator{Allocate: c.timestamp, TryAllocate: c.timestamp}
+				return c.stores[r.store].Prewrite(snap, part, r.Leadership, scheduler, c.Commands.Prewrite)
 			}}
 	}, func(keys [][]byte, prewritten txn.Prewritten) {
 		if prewritten.OnePCCommitTS > 0 {

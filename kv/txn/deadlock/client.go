@@ -2,7 +2,9 @@ package deadlock
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -11,14 +13,22 @@ import (
 	"tinykv/proto/storepb"
 )
 
+// The pauses between the attempts to find the detector. The scheduler learns of a new leader within
+// a few milliseconds.
+const (
+	firstPause = 4 * time.Millisecond
+	lastPause  = 256 * time.Millisecond
+)
+
 // Client reports waits to the detector. Its methods may be called from any goroutine.
 type Client struct {
 	find func(context.Context) (addr string, err error)
 	dial []grpc.DialOption
 
-	mu   sync.Mutex // guards all below
-	addr string
-	conn *grpc.ClientConn // to addr
+	mu    sync.Mutex // guards all below
+	addr  string
+	conn  *grpc.ClientConn // to addr
+	found bool             // addr is the detector, as far as the client knows
 }
 
 // NewClient returns a client. find returns the address of the store that leads the first region.
@@ -26,9 +36,35 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 	return &Client{find: find, dial: options}
 }
 
-// Detect reports that a request waits for a lock, until ctx ends. Errors: lockwait.DeadlockError, if the
-// transaction waits for itself; that of ctx; any other error means that no detector is reachable at present.
+// Detect reports that a request waits for a lock, until ctx ends. If the detector moves to another
+// store, Detect reports the wait there. Errors: lockwait.DeadlockError, if the transaction waits
+// for itself. Any other error means that ctx has ended, or that no detector is reachable at present.
 func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
+	for pause := firstPause; ; pause *= 2 {
+		begun := time.Now()
+		err := c.report(ctx, w)
+		if ctx.Err() != nil || errors.As(err, new(*lockwait.DeadlockError)) {
+			return err
+		}
+		c.mu.Lock()
+		c.found = false
+		c.mu.Unlock()
+		if time.Since(begun) > lastPause { // that detector has worked for a while
+			pause = firstPause
+		}
+		if pause > lastPause {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// report is Detect for one detector.
+func (c *Client) report(ctx context.Context, w lockwait.Wait) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return err
@@ -58,6 +94,12 @@ func toWait(w *storepb.LockWait) lockwait.Wait {
 
 // connect returns a connection to the detector.
 func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
+	c.mu.Lock()
+	conn, found := c.conn, c.found
+	c.mu.Unlock()
+	if found {
+		return conn, nil
+	}
 	addr, err := c.find(ctx)
 	if err != nil {
 		return nil, err
@@ -65,9 +107,10 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if addr == c.addr {
+		c.found = true
 		return c.conn, nil
 	}
-	conn, err := dial.GRPC(addr, c.dial...)
+	conn, err = dial.GRPC(addr, c.dial...)
 	if err != nil {
 		return nil, err
 	}
@@ -75,6 +118,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 		c.conn.Close() // the old detector no longer needs the waits that this store has reported
 	}
 	c.addr, c.conn = addr, conn
+	c.found = true
 	return conn, nil
 }
 

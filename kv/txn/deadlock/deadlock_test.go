@@ -23,6 +23,7 @@ func startDetector(t *testing.T) (addr string, d *Detector) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	d = NewDetector()
+	d.SetActive(true)
 	g := grpc.NewServer()
 	d.Register(g)
 	go g.Serve(lis)
@@ -61,22 +62,22 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	addr, d := startDetector(t)
 	find := func() string { return addr }
 	one, two, three := store(t, find), store(t, find), store(t, find)
-	first, _ := wait(t, one, 10, "a", 20)
+	first, _ := wait(t, one, 10, "c", 20)
 	awaitWaits(t, d, 1)
 	second, leave := wait(t, two, 20, "b", 30)
 	awaitWaits(t, d, 2)
 
-	closing, _ := wait(t, three, 30, "c", 10)
+	closing, _ := wait(t, three, 30, "a", 10)
 	var deadlock *lockwait.DeadlockError
 	require.ErrorAs(t, <-closing, &deadlock)
-	assert.Equal(t, []lockwait.Wait{{StartTS: 10, Key: []byte("a"), LockedBy: 20}, {StartTS: 20, Key: []byte("b"), LockedBy: 30},
-		{StartTS: 30, Key: []byte("c"), LockedBy: 10}}, deadlock.Cycle)
+	assert.Equal(t, []lockwait.Wait{{StartTS: 10, Key: []byte("c"), LockedBy: 20}, {StartTS: 20, Key: []byte("b"), LockedBy: 30},
+		{StartTS: 30, Key: []byte("a"), LockedBy: 10}}, deadlock.Cycle)
 	assert.Empty(t, first, "one failed request is enough")
 	assert.Empty(t, second)
 
 	leave()
 	awaitWaits(t, d, 1)
-	wait(t, three, 30, "c", 10)
+	wait(t, three, 30, "a", 10)
 	awaitWaits(t, d, 2)
 }
 
@@ -89,8 +90,33 @@ func TestWaitsAreReportedToTheNewLeader(t *testing.T) {
 	first, _ := wait(t, c, 10, "a", 20)
 	awaitWaits(t, d, 1)
 	addr.Store(next)
-	wait(t, c, 30, "b", 40)
+	d.SetActive(false)
 	awaitWaits(t, e, 1)
-	assert.Error(t, <-first)
 	awaitWaits(t, d, 0)
+	assert.Empty(t, first, "the request still waits")
+}
+
+func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
+	addr, d := startDetector(t)
+	c := store(t, func() string { return addr })
+	backwards, _ := wait(t, c, 10, "a", 20)
+	awaitWaits(t, d, 1)
+	inOrder, _ := wait(t, c, 20, "b", 10)
+	var deadlock *lockwait.DeadlockError
+	require.ErrorAs(t, <-backwards, &deadlock)
+	want := []lockwait.Wait{{StartTS: 20, Key: []byte("b"), LockedBy: 10}, {StartTS: 10, Key: []byte("a"), LockedBy: 20}}
+	assert.Equal(t, want, deadlock.Cycle)
+	assert.Empty(t, inOrder)
+}
+
+// The first report names the present holder of b. The second has an earlier holder, and comes late.
+func TestLateReportHidesNoCycle(t *testing.T) {
+	addr, d := startDetector(t)
+	c := store(t, func() string { return addr })
+	wait(t, c, 10, "b", 20)
+	awaitWaits(t, d, 1)
+	wait(t, c, 30, "b", 5)
+	awaitWaits(t, d, 2)
+	closing, _ := wait(t, c, 20, "a", 10)
+	assert.ErrorAs(t, <-closing, new(*lockwait.DeadlockError))
 }

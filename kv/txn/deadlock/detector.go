@@ -2,53 +2,120 @@ package deadlock
 
 import (
 	"errors"
+	"slices"
+	"strconv"
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/storepb"
 )
 
-// Detector knows the waits that stores report, and finds cycles among them. Every store has a detector, but reports go only to
-// the store that leads the first region.
+// errInactive makes a store look for the detector again.
+var errInactive = status.Error(codes.FailedPrecondition, "this store doesn't lead the first region")
+
+// Detector knows the waits that stores report, and finds cycles among them. Every store has a
+// detector, but only the detector of the store that leads the first region is active.
 type Detector struct {
 	storepb.UnimplementedDeadlockServer
 
-	mu     sync.Mutex // guards all below
-	waits  *lockwait.Queue
-	lastID uint64
+	mu      sync.Mutex    // guards all below
+	retired chan struct{} // closed when the detector stops being active; nil while it is inactive
+	waits   *lockwait.Queue
+	reports map[uint64]report // by the ID of the wait
+	lastID  uint64
 }
 
-// NewDetector returns a detector that knows no waits.
-func NewDetector() *Detector { return &Detector{waits: lockwait.New()} }
+// report is an open call of Detect.
+type report struct {
+	wait    lockwait.Wait
+	refused chan []lockwait.Wait // gets the cycle, which ends with this wait
+}
+
+// NewDetector returns an inactive detector that knows no waits.
+func NewDetector() *Detector {
+	return &Detector{waits: lockwait.New(), reports: map[uint64]report{}}
+}
 
 // Register adds the detector to the server of its store.
 func (d *Detector) Register(g grpc.ServiceRegistrar) { storepb.RegisterDeadlockServer(g, d) }
 
+// SetActive tells the detector whether its store leads the first region. An inactive detector ends
+// all reports, so that the stores repeat them at its successor.
+func (d *Detector) SetActive(active bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case active && d.retired == nil:
+		d.retired = make(chan struct{})
+	case !active && d.retired != nil:
+		close(d.retired)
+		d.retired = nil
+	}
+}
+
 // Detect implements storepb.DeadlockServer.
 func (d *Detector) Detect(req *storepb.LockWait, stream grpc.ServerStreamingServer[storepb.DetectResponse]) error {
-	id, err := d.add(req)
-	var deadlock *lockwait.DeadlockError
-	if errors.As(err, &deadlock) {
+	d.mu.Lock()
+	retired := d.retired
+	d.mu.Unlock()
+	if retired == nil {
+		return errInactive
+	}
+	r := d.add(toWait(req))
+	defer d.remove(r.wait.ID)
+	select {
+	case cycle := <-r.refused:
 		resp := &storepb.DetectResponse{}
-		for _, w := range deadlock.Cycle {
+		for _, w := range cycle {
 			resp.Cycle = append(resp.Cycle, fromWait(w))
 		}
 		return stream.Send(resp)
+	case <-stream.Context().Done():
+		return nil
+	case <-retired:
+		return errInactive
 	}
-	<-stream.Context().Done()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.waits.Remove(id)
-	return nil
 }
 
-func (d *Detector) add(req *storepb.LockWait) (id uint64, err error) {
+// add adds a wait, and refuses the victim of each cycle that the wait closes.
+func (d *Detector) add(wait lockwait.Wait) report {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.lastID++
-	w := toWait(req)
-	w.ID = d.lastID
-	return w.ID, d.waits.Add(w)
+	wait.ID = d.lastID
+	added := report{wait: wait, refused: make(chan []lockwait.Wait, 1)}
+	d.reports[wait.ID] = added
+
+	// In a Queue, the requests for a key all wait for the holder that was named last. But reports
+	// can overtake each other, so here each one gets a key of its own.
+	wait.Key = strconv.AppendUint(nil, wait.ID, 10)
+	for {
+		deadlock, found := errors.AsType[*lockwait.DeadlockError](d.waits.Add(wait))
+		if !found || d.breakCycle(deadlock.Cycle) == wait.ID {
+			return added
+		}
+	}
+}
+
+// breakCycle refuses the victim of a cycle, and returns the ID of its wait.
+func (d *Detector) breakCycle(cycle []lockwait.Wait) uint64 {
+	for i, w := range cycle {
+		cycle[i] = d.reports[w.ID].wait // with its real key
+	}
+	at := lockwait.Victim(cycle)
+	id := cycle[at].ID
+	d.waits.Remove(id)
+	d.reports[id].refused <- slices.Concat(cycle[at+1:], cycle[:at+1])
+	return id
+}
+
+func (d *Detector) remove(id uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waits.Remove(id)
+	delete(d.reports, id)
 }

@@ -2,16 +2,21 @@
 //
 //	store 1: transaction 10 waits for 20 ──┐
 //	                                       ├──► Detector, on the store that leads the first region
-//	store 2: transaction 20 waits for 10 ──┘        └──► "deadlock", to the request that came last
+//	store 2: transaction 20 waits for 10 ──┘        └──► "deadlock", to one of the requests
 //
-// A store finds cycles among its own requests itself: see package lockwait. Most waits are short, so it reports only those that take long.
+// A store finds cycles among its own requests itself: see package lockwait. It reports each wait of
+// a transaction that may hold locks, at once, and again whenever the lock gets another holder.
 //
 // # Invariants
 //
-//  1. The detector knows a wait only while the call that reported it is open. So a crashed store leaves no waits behind.
-//  2. In each cycle, only the request that closes the cycle fails.
+//  1. The detector knows a wait only while the call that reported it is open. So a crashed store
+//     leaves no waits behind.
+//  2. In each cycle, only one request fails: lockwait.Victim chooses it.
+//  3. When the first region gets another leader, the old detector ends all calls, and the stores
+//     report their waits to the new one.
 //
 // # What it leaves out
 //
-// A new detector knows no waits, and so it can miss a cycle at first. But a store reports each wait again after a second.
+// The end of a wait needs time to reach the detector. Meanwhile the detector can find a cycle that
+// no longer exists, as in TiKV. The transaction then begins again.
 package deadlock

@@ -3,6 +3,7 @@
 package lockwait
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
@@ -17,47 +18,106 @@ type Request struct {
 	Tag     []byte // see Wait
 	Wake    func() // must not call the table; may be called again before the request has run
 
-	id      uint64 // in the queue, or 0
+	// HandedOver may be nil. It is called when the request still waits in a queue, but for another
+	// transaction than before. It must not call the table.
+	HandedOver func()
+
+	wait    Wait   // see Request.Wait
+	queued  bool   // it is in a queue
 	watches string // the key of Watch, or ""
 }
+
+// Wait returns the request's last wait in a queue. LockedBy is the present holder of the key.
+func (r *Request) Wait() Wait { return r.wait }
 
 // Table holds the waiting requests of a store. Make it with NewTable. It must not be used by several goroutines at once.
 type Table struct {
 	queue    *Queue
 	lastID   uint64
-	queued   map[uint64]*Request
-	watchers map[string][]*Request
+	queued   map[string][]*Request // the requests of Enqueue, by key
+	watchers map[string][]*Request // the requests of Watch, by key
 }
 
 // NewTable returns an empty table.
 func NewTable() *Table {
-	return &Table{queue: New(), queued: map[uint64]*Request{}, watchers: map[string][]*Request{}}
+	return &Table{queue: New(), queued: map[string][]*Request{}, watchers: map[string][]*Request{}}
 }
 
-// Enqueue decides whether a request for pessimistic locks waits. result is the error of txn.LockKeys, and the keys are still
-// latched. The request waits if it has met a lock, or if a key is reserved for an older transaction; then its batch must not be
-// written. Otherwise the Wait is nil. Error: DeadlockError.
+// Enqueue decides whether a request for pessimistic locks waits. result is the error of
+// txn.LockKeys, and the keys are still latched. The request waits for its first key that is locked,
+// or reserved for an older transaction; then its batch must not be written. Otherwise the Wait is
+// nil. Error: DeadlockError.
 func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, error) {
-	w := Wait{StartTS: r.StartTS, Tag: r.Tag}
-	if locked, ok := errors.AsType[*txn.KeyIsLockedError](result); ok {
-		w.Key, w.LockedBy = locked.Key, locked.Lock.StartTS
-	}
-	for _, k := range keys {
-		if other := t.queue.Reserved(k.Key); result == nil && other > 0 && other < r.StartTS {
-			w.Key, w.LockedBy = k.Key, other
-		}
-	}
-	if w.Key == nil {
+	at, holder := t.firstBlocked(r, keys, result)
+	if at == len(keys) {
 		return nil, nil // it keeps its reservation until its locks are written
 	}
 	t.Leave(r)
 	t.lastID++
-	w.ID = t.lastID
-	if err := t.queue.Add(w); err != nil {
+	w := Wait{ID: t.lastID, StartTS: r.StartTS, Key: keys[at].Key, LockedBy: holder, Tag: r.Tag}
+	if err := t.add(w); err != nil {
 		return nil, err
 	}
-	r.id, t.queued[w.ID] = w.ID, r
+	r.wait, r.queued = w, true
+	t.queued[string(w.Key)] = append(t.queued[string(w.Key)], r)
 	return &w, nil
+}
+
+// add adds a wait to the queue. If that closes a cycle whose victim is another request, that request
+// is woken: it will then close the cycle itself.
+func (t *Table) add(w Wait) error {
+	for {
+		err := t.queue.Add(w)
+		t.handOver(w.Key, w.LockedBy)
+		deadlock, found := errors.AsType[*DeadlockError](err)
+		if !found {
+			return err
+		}
+		victim := deadlock.Cycle[Victim(deadlock.Cycle)]
+		if victim.ID == w.ID {
+			return err
+		}
+		requests := t.queued[string(victim.Key)]
+		r := requests[slices.IndexFunc(requests, func(r *Request) bool { return r.wait.ID == victim.ID })]
+		t.Leave(r)
+		r.Wake()
+	}
+}
+
+// Victim returns the index of the wait that is refused in order to break a cycle. That is the last
+// wait for the lowest key. Its transaction holds a higher key, so a transaction that locks its keys
+// in their sort order is never the victim.
+func Victim(cycle []Wait) (at int) {
+	for i, w := range cycle {
+		if bytes.Compare(w.Key, cycle[at].Key) <= 0 {
+			at = i
+		}
+	}
+	return at
+}
+
+// Free returns the number of keys before the key for which Enqueue would let the request wait.
+func (t *Table) Free(r *Request, keys []txn.LockKey, result error) int {
+	at, _ := t.firstBlocked(r, keys, result)
+	return at
+}
+
+// firstBlocked returns the index of the first key that the request must wait for, and the holder of
+// that key. The index is len(keys) if there is no such key.
+func (t *Table) firstBlocked(r *Request, keys []txn.LockKey, result error) (at int, holder uint64) {
+	locked, isLocked := errors.AsType[*txn.KeyIsLockedError](result)
+	if result != nil && !isLocked {
+		return len(keys), 0
+	}
+	for i, k := range keys {
+		if isLocked && bytes.Equal(k.Key, locked.Key) {
+			return i, locked.Lock.StartTS
+		}
+		if other := t.queue.Reserved(k.Key); other > 0 && other < r.StartTS {
+			return i, other
+		}
+	}
+	return len(keys), 0
 }
 
 // ReadAwaits returns the lock that a read with this result waits for, or nil.
@@ -70,12 +130,11 @@ func ReadAwaits(pairs []txn.Pair) *txn.KeyIsLockedError {
 	return nil
 }
 
-// PrewriteAwaits returns the lock that a prewrite with this result waits for, or nil. It waits only for older transactions, so
-// prewrites never wait in a cycle (like "wait-die" of Rosenkrantz et al. 1978, with the ages reversed).
-// Little is lost: if a younger one commits, the prewrite conflicts with it anyway.
+// PrewriteAwaits returns the lock that a prewrite with this result waits for, or nil. It waits only
+// if txn.PrewriteMayWait allows that for all its locks.
 func PrewriteAwaits(startTS uint64, result txn.Prewritten) *txn.KeyIsLockedError {
-	younger := func(l *txn.KeyIsLockedError) bool { return l.Lock.StartTS > startTS }
-	if len(result.Locked) == 0 || slices.ContainsFunc(result.Locked, younger) {
+	forbidden := func(l *txn.KeyIsLockedError) bool { return !txn.PrewriteMayWait(startTS, l.Lock) }
+	if len(result.Locked) == 0 || slices.ContainsFunc(result.Locked, forbidden) {
 		return nil
 	}
 	return result.Locked[0]
@@ -91,14 +150,26 @@ func (t *Table) Watch(r *Request, key []byte) {
 
 // Leave ends the wait of a request, if there is one. Call it when the request has ended, however it has ended.
 func (t *Table) Leave(r *Request) {
-	if rest := slices.DeleteFunc(t.watchers[r.watches], func(other *Request) bool { return other == r }); len(rest) > 0 {
-		t.watchers[r.watches] = rest
-	} else {
-		delete(t.watchers, r.watches)
+	remove(t.watchers, r.watches, r)
+	r.watches = ""
+	if !r.queued {
+		return
 	}
-	delete(t.queued, r.id)
-	t.wake(t.queue.Remove(r.id))
-	r.id, r.watches = 0, ""
+	r.queued = false
+	remove(t.queued, string(r.wait.Key), r)
+	if id, ok := t.queue.Remove(r.wait.ID); ok {
+		t.wake(r.wait.Key, id)
+	}
+}
+
+// remove takes a request out of the list of a key.
+func remove(lists map[string][]*Request, key string, r *Request) {
+	rest := slices.DeleteFunc(lists[key], func(other *Request) bool { return other == r })
+	if len(rest) > 0 {
+		lists[key] = rest
+	} else {
+		delete(lists, key)
+	}
 }
 
 // Written wakes the requests for the locks that a batch of the transaction startTS has removed. Call it after the write, while the
@@ -114,9 +185,12 @@ func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 		key, _ := mvcc.Key(op.Key).User() // a command has just encoded it
 		if op.Kind == engine.OpPut {
 			t.queue.Locked(key, startTS)
+			t.handOver(key, startTS)
 			continue
 		}
-		t.wake(t.queue.Released(key))
+		if id, ok := t.queue.Released(key); ok {
+			t.wake(key, id)
+		}
 		for _, r := range t.watchers[string(key)] {
 			r.Wake()
 		}
@@ -127,8 +201,25 @@ func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 // Waits returns the waits for pessimistic locks: see Queue.Waits.
 func (t *Table) Waits() []Wait { return t.queue.Waits() }
 
-func (t *Table) wake(id uint64, ok bool) {
-	if ok {
-		t.queued[id].Wake()
+// wake wakes the request for which the queue has reserved a key.
+func (t *Table) wake(key []byte, id uint64) {
+	for _, r := range t.queued[string(key)] {
+		if r.wait.ID == id {
+			r.Wake()
+			t.handOver(key, r.StartTS)
+		}
+	}
+}
+
+// handOver tells the requests for a key which transaction they wait for.
+func (t *Table) handOver(key []byte, holder uint64) {
+	for _, r := range t.queued[string(key)] {
+		if r.wait.LockedBy == holder {
+			continue
+		}
+		r.wait.LockedBy = holder
+		if r.HandedOver != nil {
+			r.HandedOver()
+		}
 	}
 }

@@ -71,6 +71,7 @@ type adversary struct {
 	keys, locked          []string // all, the primary first; those that may be locked
 	async, onePhase       bool     // are still possible
 	unanswered            bool
+	mustFence             bool   // checkWait has to stop the copy of an unanswered prewrite
 	firstTS               uint64 // of a fast commit
 	minCommitTS, commitTS uint64
 	prewritten            bool // a part is
@@ -104,6 +105,9 @@ func (a *adversary) require(rule explain.Rule, ok bool, want string) {
 // call logs a call, and checks that the client should go on at all.
 func (a *adversary) call(format string, args ...any) {
 	a.Logf(format, args...)
+	if a.mustFence && !strings.HasPrefix(format, "checkWait") {
+		a.require(fast, false, "checkWait comes first, with c.unanswered set: a request has got no answer")
+	}
 	if a.failure != nil {
 		a.require(reported, false, fmt.Sprintf("no further call, and the error %.80q", a.failure))
 	}
@@ -123,8 +127,6 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
 	switch conflict, ok := errors.AsType[*txn.WriteConflictError](a.failure); {
-	case a.failure == nil && a.unanswered:
-		a.Check(err == nil, "no error: the request that got no answer may still arrive, so the client doesn't give up", "%s", explain.Error(err))
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
 	case ok && conflict.StartTS == 0:
@@ -207,7 +209,8 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 		return nil
 	}
 	kind := explain.Pick(a.c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindPessimistic)
-	if a.readTS > 0 && kind == mvcc.KindPessimistic {
+	// A pessimistic lock blocks no read, and would end a large commit after its first attempts.
+	if kind == mvcc.KindPessimistic && (a.readTS > 0 || a.c.Large() && a.attempt > 0) {
 		kind = mvcc.KindPut
 	}
 	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
@@ -362,10 +365,36 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region], len(regions) == 1))
 	}
 	a.fresh, a.allPrewritten = 0, err == nil && len(a.left) == 0
-	if err == nil && a.attempt > 0 && !a.unanswered && slices.ContainsFunc(a.met, func(m *met) bool { return m.startTS > a.startTS }) {
-		a.failure = &txn.WriteConflictError{} // of checkWait
+	a.mustFence = false
+	if err == nil && slices.ContainsFunc(a.met, a.forbidsWait) {
+		a.mustFence = a.unanswered && (a.async || a.onePhase)
+		if !a.mustFence {
+			a.failure = &txn.WriteConflictError{} // of checkWait
+		}
 	}
 	return result, err
+}
+
+// forbidsWait reports whether checkWait refuses to wait for a lock.
+func (a *adversary) forbidsWait(m *met) bool {
+	if m.kind == mvcc.KindPessimistic {
+		return a.attempt > 0
+	}
+	return m.startTS > a.startTS
+}
+
+// CheckSecondaryLocks is how checkWait stops an unanswered copy of a prewrite.
+func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint64) (txn.SecondaryStatus, error) {
+	a.call("checkWait looks for its own lock on %s", list(names(keys)))
+	a.require(fast, a.mustFence, "c.unanswered, c.async and c.onePhase are up to date before checkWait")
+	a.mustFence = false
+	if a.c.OneIn(2) {
+		a.Logf("  -> the copy has locked it")
+		return txn.SecondaryStatus{Locks: []*txn.KeyIsLockedError{{Key: keys[0]}}}, nil
+	}
+	a.Logf("  -> rolled back")
+	a.failure = &txn.WriteConflictError{} // of checkWait
+	return txn.SecondaryStatus{}, nil
 }
 
 func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation, alone bool) percolator.Part {

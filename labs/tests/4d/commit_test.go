@@ -290,20 +290,21 @@ func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 
 func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 	r := newRecorder(t, resolves)
+	r.now = 9 // transaction 7 is older
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
 	r.status = always(txn.Status{CommitTS: 8})
 	r.requireNoError(r.write(percolator.TwoPhase, "a", "b"))
 	r.requireCalls(`
-		timestamp 1
+		timestamp 10
 		prewrite a b, primary a
-		timestamp 2
+		timestamp 11
 		check transaction 7 at p
 		end transaction 7 on b at 8
 		prewrite b, primary a
-		timestamp 3
-		commit the primary: a at 3
+		timestamp 12
+		commit the primary: a at 12
 		Commit returns
-		commit b at 3`)
+		commit b at 12`)
 }
 
 func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
@@ -323,17 +324,18 @@ func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 
 func TestAsyncCommitGoesOnAfterALock(t *testing.T) {
 	r := newRecorder(t, fast)
+	r.now = 9 // transaction 7 is older
 	r.locks = []*txn.KeyIsLockedError{lockOf(7, "b", mvcc.KindPut)}
 	r.status = always(txn.Status{CommitTS: 8})
 	r.requireNoError(r.write(percolator.AsyncCommit, "a", "b"))
 	r.requireCalls(`
-		timestamp 1
-		timestamp 2
+		timestamp 10
+		timestamp 11
 		prewrite a b, primary a
-		timestamp 3
+		timestamp 12
 		check transaction 7 at p
 		end transaction 7 on b at 8
 		prewrite b, primary a
 		Commit returns
-		commit a b at 2`)
+		commit a b at 11`)
 }

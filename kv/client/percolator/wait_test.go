@@ -1,0 +1,71 @@
+// A commit that meets the lock of another transaction.
+
+package percolator
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/mvcc"
+)
+
+// stubCluster answers the few calls that these tests cause.
+type stubCluster struct {
+	Cluster
+	secondaries txn.SecondaryStatus
+}
+
+func (stubCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
+
+func (stubCluster) Now() time.Time { return time.Time{} }
+
+func (c stubCluster) CheckSecondaryLocks(context.Context, [][]byte, uint64) (txn.SecondaryStatus, error) {
+	return c.secondaries, nil
+}
+
+func (stubCluster) LockKeys(context.Context, txn.LockRequest) ([]txn.LockedKey, error) {
+	return []txn.LockedKey{{Found: true, Value: make([]byte, MaxBytes/2)}}, nil
+}
+
+func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
+	pessimistic := mvcc.Lock{StartTS: 4, Kind: mvcc.KindPessimistic}
+	for name, test := range map[string]struct {
+		lock    mvcc.Lock
+		attempt int
+		waits   bool
+	}{
+		"older":                    {lock: mvcc.Lock{StartTS: 3, MinCommitTS: 5}, attempt: 1, waits: true},
+		"older, but commits later": {lock: mvcc.Lock{StartTS: 3, MinCommitTS: 6}},
+		"younger":                  {lock: mvcc.Lock{StartTS: 6}},
+		"pessimistic, not checked": {lock: pessimistic, waits: true},
+		"pessimistic, checked":     {lock: pessimistic, attempt: 1},
+	} {
+		c := &commit{Transaction: &Transaction{Snapshot: Snapshot{TS: 5}}}
+		err := c.checkWait(t.Context(), test.attempt, []*txn.KeyIsLockedError{{Lock: test.lock}})
+		assert.Equal(t, test.waits, err == nil, "%s: %v", name, err)
+	}
+}
+
+func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
+	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
+	checkWait := func(status txn.SecondaryStatus) error {
+		snapshot := Snapshot{Cluster: stubCluster{secondaries: status}, TS: 5}
+		c := &commit{Transaction: &Transaction{Snapshot: snapshot}, async: true, unanswered: true}
+		return c.checkWait(t.Context(), 1, younger)
+	}
+	assert.ErrorAs(t, checkWait(txn.SecondaryStatus{}), new(*txn.WriteConflictError), "the key is rolled back")
+	assert.NoError(t, checkWait(txn.SecondaryStatus{Locks: []*txn.KeyIsLockedError{{}}}), "the copy has locked it")
+	assert.NoError(t, checkWait(txn.SecondaryStatus{CommitTS: 7}), "the copy has committed it")
+}
+
+func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {
+	core, err := Begin(t.Context(), stubCluster{})
+	require.NoError(t, err)
+	require.NoError(t, core.LockKeys(t.Context(), []byte("a")))
+	assert.ErrorIs(t, core.LockKeys(t.Context(), []byte("b")), ErrTooLarge)
+}

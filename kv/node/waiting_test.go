@@ -1,0 +1,380 @@
+// A stall is a fault: while nothing fails, no transaction waits for a timeout. These tests run whole
+// nodes and the real client in virtual time.
+//
+//	make stress NAME=waits RUNS=300
+
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/kv/sim/workload"
+	"tinykv/kv/txn/mvcc"
+	"tinykv/proto/kvrpcpb"
+	"tinykv/scheduler/balance"
+)
+
+// lockTTL is how long the client's locks live without a heartbeat.
+const lockTTL = 3 * time.Second
+
+func TestNothingStallsWithoutFaults(t *testing.T) {
+	waits := map[string]int{}
+	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			var history workload.History
+			inVirtualTime(t, seed, func(c *virtualCluster) {
+				(&simulation{virtualCluster: c, history: &history}).runWithoutFaults()
+				for how, n := range c.lockWaits() {
+					waits[how] += n
+				}
+			})
+			assert.NoError(t, history.Check(traceDir(t)))
+		})
+		if !passed {
+			t.Fatalf("seed %d failed. It chooses the workload, but not the order of goroutines, so repeat it:\n"+
+				"    go test ./kv/node -run '^TestNothingStalls' -seed %[1]d -runs 1 -count 20 -failfast", seed)
+		}
+	}
+	t.Logf("%d runs: %v", *runs, waits)
+	if *runs >= coverageRuns {
+		for _, how := range []string{"lock deadlock", "lock region_changed", "prewrite released", "read released"} {
+			assert.Positive(t, waits[how], "waits that have ended as %q", how)
+		}
+	}
+}
+
+// runWithoutFaults lets clients contend for a few keys, in both modes and in any order, while the
+// regions split and get other leaders. No message is lost, and no process dies.
+func (s *simulation) runWithoutFaults() {
+	random := s.newRandom()
+	s.watcher = newServerInvariants(s.t)
+	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 2*time.Millisecond)
+	s.start(3, Config{With: someOf(random, extras, 0.2)}, balance.Options{})
+	changes := newNemesis(s, []string{"split", "transfer"})
+	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
+	for range random.IntN(5) {
+		changeKinds["split"](changes, nil, 0)
+		time.Sleep(time.Second)
+		changeKinds["transfer"](changes, oneOf(random, s.machines...), 0)
+	}
+	time.Sleep(time.Second)
+
+	busy, cancel := context.WithTimeout(s.ctx, 1500*time.Millisecond)
+	defer cancel()
+	var actors sync.WaitGroup
+	changePause := oneOf(random, 200*time.Millisecond, time.Second)
+	actors.Go(func() { changes.run(busy, changeKinds, changePause) })
+	for id := range oneOf(random, 3, 6, 12) {
+		interceptors := grpc.WithChainUnaryInterceptor(describeRequests, s.forbidExpiry)
+		kv, _ := s.connect(fmt.Sprint("10.0.2.", id+1), client.Options{DialOptions: []grpc.DialOption{interceptors}})
+		c := &workload.Client{History: s.history, ID: id, KV: kv, Random: s.newRandom()}
+		actors.Go(func() {
+			for busy.Err() == nil {
+				assert.NoError(s.t, c.Transact(s.ctx, 0), "a transaction, although nothing has failed")
+			}
+		})
+	}
+	actors.Wait()
+	s.assertNoTimeouts()
+}
+
+// forbidExpiry is an interceptor for clients that are all alive.
+func (c *virtualCluster) forbidExpiry(
+	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
+) error {
+	err := send(ctx, method, req, res, conn, opts...)
+	if status, ok := res.(*kvrpcpb.CheckTxnStatusResponse); ok {
+		expiries := []kvrpcpb.Action{kvrpcpb.Action_TTLExpireRollback, kvrpcpb.Action_TTLExpirePessimisticRollback}
+		assert.NotContains(c.t, expiries, status.GetAction(), "the lock of a live client has expired: %v", req)
+	}
+	return err
+}
+
+// lockWaits returns how the waits for locks have ended in all stores, such as "lock released".
+func (c *virtualCluster) lockWaits() map[string]int {
+	waits := map[string]int{}
+	for _, m := range c.machines {
+		families, err := m.node().registry.Gather()
+		require.NoError(c.t, err)
+		for _, family := range families {
+			if family.GetName() != "tinykv_lock_waits_total" {
+				continue
+			}
+			for _, metric := range family.GetMetric() {
+				outcome, request := metric.GetLabel()[0], metric.GetLabel()[1]
+				waits[request.GetValue()+" "+outcome.GetValue()] += int(metric.GetCounter().GetValue())
+			}
+		}
+	}
+	return waits
+}
+
+func (c *virtualCluster) assertNoTimeouts() {
+	c.t.Helper()
+	waits := c.lockWaits()
+	for _, request := range []string{"read", "prewrite", "lock"} {
+		assert.Zero(c.t, waits[request+" timeout"], "waits of a %s that have ended by a timeout, of %v", request, waits)
+	}
+}
+
+// startRegions starts three stores with regions that begin at the bounds. Machine i leads region i.
+func (c *virtualCluster) startRegions(bounds ...string) *client.Client {
+	c.network.maxDelay = 2 * time.Millisecond
+	c.start(3, Config{}, balance.Options{})
+	interceptor := grpc.WithChainUnaryInterceptor(c.forbidExpiry)
+	kv, _ := c.connect("10.0.2.1", client.Options{DialOptions: []grpc.DialOption{interceptor}})
+	for _, bound := range bounds {
+		_, _, err := kv.Scheduler().SplitRegions(c.ctx, [][]byte{mvcc.NewKey([]byte(bound))})
+		require.NoError(c.t, err)
+	}
+	time.Sleep(5 * time.Second)
+	for i, key := range append([]string{"0"}, bounds...) {
+		c.machines[i%3].lead(key)
+		require.NoError(c.t, setKey(c.ctx, kv, key))
+	}
+	return kv
+}
+
+// lead makes the machine the leader of the region of a key.
+func (m *machine) lead(key string) {
+	m.c.await(time.Minute, func() error {
+		for _, other := range m.c.machines {
+			for _, v := range other.store().Views() {
+				if !v.Leads() || !v.Region.Range.Contains(mvcc.NewKey([]byte(key))) {
+					continue
+				}
+				if other == m {
+					return nil
+				}
+				peer, _ := v.Region.PeerOn(m.id())
+				_ = other.store().TransferLeader(m.c.ctx, v.Region.ID, peer.ID) // the next look shows it
+			}
+		}
+		return errors.New("another machine leads")
+	})
+}
+
+func setKey(ctx context.Context, kv *client.Client, key string) error {
+	return kv.Run(ctx, func(x *client.Txn) error { return x.Set([]byte(key), nil) })
+}
+
+func (c *virtualCluster) begin(kv *client.Client) *client.Txn {
+	x, err := kv.Begin(c.ctx)
+	require.NoError(c.t, err)
+	return x
+}
+
+func timeOf(f func()) time.Duration {
+	begun := time.Now()
+	f()
+	return time.Since(begun)
+}
+
+// bank is a mix of clients that transfer between nine accounts in three regions.
+type bank struct {
+	pessimistic int  // so many of the clients are
+	sorted      bool // they read the lower account first, and otherwise the sender
+}
+
+const bankClients = 32
+
+// run returns the commits per second, and the time of the slowest transfer.
+func (b bank) run(c *virtualCluster) (rate float64, slowest time.Duration) {
+	const transfers = 10
+	accounts := []string{"a1", "a2", "a3", "h1", "h2", "h3", "p1", "p2", "p3"}
+	kv := c.startRegions("h", "p")
+	longest := make([]time.Duration, bankClients)
+	var clients sync.WaitGroup
+	for i := range bankClients {
+		random := c.newRandom()
+		clients.Go(func() {
+			for range transfers {
+				pair := random.Perm(len(accounts))[:2]
+				if b.sorted {
+					slices.Sort(pair)
+				}
+				from, to := []byte(accounts[pair[0]]), []byte(accounts[pair[1]])
+				begun := time.Now()
+				err := kv.RunWith(c.ctx, client.RunOptions{Pessimistic: i < b.pessimistic}, func(x *client.Txn) error {
+					_, _, fromErr := x.Get(c.ctx, from)
+					_, _, toErr := x.Get(c.ctx, to)
+					return cmp.Or(fromErr, toErr, x.Set(from, nil), x.Set(to, nil))
+				})
+				assert.NoError(c.t, err)
+				longest[i] = max(longest[i], time.Since(begun))
+			}
+		})
+	}
+	return bankClients * transfers / timeOf(clients.Wait).Seconds(), slices.Max(longest)
+}
+
+func TestBankInEachMixOfModesAndOrders(t *testing.T) {
+	banks := []bank{{pessimistic: 0}, {pessimistic: bankClients}, {pessimistic: bankClients / 2}}
+	if !testing.Short() {
+		for _, b := range slices.Clone(banks) {
+			banks = append(banks, bank{pessimistic: b.pessimistic, sorted: true})
+		}
+	}
+	var optimistic float64
+	for _, b := range banks {
+		t.Run(fmt.Sprintf("%d pessimistic, sorted %t", b.pessimistic, b.sorted), func(t *testing.T) {
+			inVirtualTime(t, *firstSeed, func(c *virtualCluster) {
+				rate, slowest := b.run(c)
+				c.t.Logf("%.0f commits per second, the slowest in %v; waits: %v", rate, slowest, c.lockWaits())
+				optimistic = cmp.Or(optimistic, rate)
+				assert.Greater(c.t, rate, optimistic/2, "commits per second")
+				assert.Less(c.t, slowest, lockTTL, "the slowest transfer")
+				c.assertNoTimeouts()
+			})
+		})
+	}
+}
+
+func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
+	a, z := []byte("a"), []byte("z")
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions("m")
+		for range 30 {
+			var both sync.WaitGroup
+			for _, keys := range [][][]byte{{a, z}, {z, a}} {
+				x := c.begin(kv)
+				both.Go(func() {
+					defer x.Rollback()
+					assert.NoError(c.t, x.LockKeys(c.ctx, keys...))
+				})
+			}
+			both.Wait()
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+}
+
+// W holds z and waits for a, which passes from H to V. Then V wants z, which is on another store.
+func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
+	a, z := []byte("a"), []byte("z")
+	changes := map[string]func(*virtualCluster){
+		"only the holder":       func(*virtualCluster) {},
+		"the leader of the key": func(c *virtualCluster) { c.machines[0].lead("a") },
+		"the detector":          func(c *virtualCluster) { c.machines[2].lead("0") },
+	}
+	for name, change := range changes {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, 1, func(c *virtualCluster) {
+				kv := c.startRegions("a", "m")
+				h, v, w := c.begin(kv), c.begin(kv), c.begin(kv)
+				require.NoError(c.t, cmp.Or(h.LockKeys(c.ctx, a), w.LockKeys(c.ctx, z)))
+				vLocked, wLocked := make(chan error), make(chan error)
+				go func() { vLocked <- v.LockKeys(c.ctx, a) }()
+				go func() { wLocked <- w.LockKeys(c.ctx, a) }()
+				time.Sleep(30 * time.Millisecond)
+				h.Rollback()
+				require.NoError(c.t, <-vLocked)
+				change(c)
+				time.Sleep(30 * time.Millisecond)
+
+				go func() { vLocked <- v.LockKeys(c.ctx, z) }()
+				took := timeOf(func() { assert.ErrorIs(c.t, <-wLocked, client.ErrDeadlock, "W locks out of order") })
+				assert.Less(c.t, took, 50*time.Millisecond)
+				w.Rollback()
+				assert.NoError(c.t, <-vLocked)
+				v.Rollback()
+				c.assertNoTimeouts()
+			})
+		})
+	}
+}
+
+// P locks a, then z. In between, a younger optimistic transaction begins to commit both.
+func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
+	a, z := []byte("a"), []byte("z")
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions("m")
+		p, o := c.begin(kv), c.begin(kv)
+		defer p.Rollback()
+		require.NoError(c.t, cmp.Or(p.LockKeys(c.ctx, a), o.Set(a, nil), o.Set(z, nil)))
+		committed := make(chan error, 1)
+		go func() { committed <- o.Commit(c.ctx) }()
+		time.Sleep(8 * time.Millisecond)
+		took := timeOf(func() { assert.NoError(c.t, p.LockKeys(c.ctx, z)) })
+		assert.Less(c.t, took, 100*time.Millisecond)
+		assert.True(c.t, client.IsConflict(<-committed), "the commit has a conflict")
+	})
+}
+
+// The oldest transaction wants a and b, which are in one region. Younger ones want one of them each.
+func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions()
+		oldest := c.begin(kv)
+		var stop atomic.Bool
+		var commits atomic.Int64
+		var clients sync.WaitGroup
+		for _, key := range []string{"a", "a", "a", "b", "b", "b"} {
+			random := c.newRandom()
+			clients.Go(func() {
+				for !stop.Load() {
+					assert.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error {
+						err := x.LockKeys(c.ctx, []byte(key))
+						time.Sleep(time.Duration(10+random.IntN(40)) * time.Millisecond)
+						return err
+					}))
+					commits.Add(1)
+				}
+			})
+		}
+		time.Sleep(100 * time.Millisecond)
+		commits.Store(0)
+		assert.NoError(c.t, oldest.LockKeys(c.ctx, []byte("a"), []byte("b")))
+		assert.Less(c.t, commits.Load(), int64(7), "younger transactions that have overtaken it")
+		oldest.Rollback()
+		stop.Store(true)
+		clients.Wait()
+	})
+}
+
+func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
+	a, z := []byte("a"), []byte("z")
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions("m")
+		holder, waiter, rival := c.begin(kv), c.begin(kv), c.begin(kv)
+		require.NoError(c.t, holder.LockKeys(c.ctx, z))
+		time.AfterFunc(3*lockTTL, holder.Rollback)
+		var others sync.WaitGroup
+		others.Go(func() {
+			defer rival.Rollback()
+			time.Sleep(time.Second)
+			assert.NoError(c.t, rival.LockKeys(c.ctx, a))
+		})
+		assert.NoError(c.t, waiter.LockKeys(c.ctx, a, z))
+		assert.NoError(c.t, waiter.Commit(c.ctx))
+		others.Wait()
+	})
+}
+
+func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions("m")
+		c.network.cut(c.machines[0].ip, schedulerIP, time.Minute)
+		c.machines[0].lead("m")
+		commit := func() { assert.NoError(c.t, setKey(c.ctx, kv, "z")) }
+		assert.Less(c.t, timeOf(commit), 400*time.Millisecond, "the commit that finds out")
+		for range 20 {
+			assert.Less(c.t, timeOf(commit), 50*time.Millisecond, "a later commit")
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+}

@@ -1,0 +1,82 @@
+// When the store asks the scheduler for a timestamp. txn.Timestamps decides whether it needs one.
+
+package server
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"tinykv/kv/txn"
+)
+
+// schedulerPatience is how long a fast commit waits for the scheduler before it uses two phases.
+const schedulerPatience = 250 * time.Millisecond
+
+var errSchedulerIsSlow = errors.New("the scheduler has not answered in time")
+
+// schedulerLink gets timestamps from the scheduler. Its methods may be called from any goroutine.
+type schedulerLink struct {
+	timestamp func(context.Context) (uint64, error) // see Options; may be nil
+	expected  func() uint64                         // see Options; may be nil
+
+	slow    atomic.Bool // the last request with schedulerPatience has failed
+	probing atomic.Bool // a request in the background finds out whether that still holds
+}
+
+// allocator returns the timestamps for one request.
+func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
+	if l.timestamp == nil {
+		return txn.Allocator{}
+	}
+	return txn.Allocator{
+		Allocate:    func() (uint64, error) { return l.timestamp(ctx) },
+		TryAllocate: l.tryAllocate,
+	}
+}
+
+// tryAllocate is for a request that holds latches and can do without the timestamp. After a
+// failure, no request waits until the scheduler has answered again.
+func (l *schedulerLink) tryAllocate() (uint64, error) {
+	if !l.slow.Load() {
+		return l.allocateInTime()
+	}
+	if l.probing.CompareAndSwap(false, true) {
+		go func() {
+			defer l.probing.Store(false)
+			_, _ = l.allocateInTime() // only its effect on l.slow matters
+		}()
+	}
+	return 0, errSchedulerIsSlow
+}
+
+func (l *schedulerLink) allocateInTime() (uint64, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), schedulerPatience)
+	defer cancel()
+	ts, err := l.timestamp(ctx)
+	l.slow.Store(err != nil)
+	return ts, err
+}
+
+// admit makes later fast commits land above a command, or refuses the command. Errors: errRawOnly,
+// and the errors of txn.Timestamps.Admit.
+func (s *Server) admit(ctx context.Context, access txn.Access) error {
+	if s.rawOnly {
+		return errRawOnly
+	}
+	var expected uint64
+	if s.scheduler.expected != nil {
+		expected = s.scheduler.expected()
+	}
+	return s.timestamps.Admit(access, expected, s.scheduler.allocator(ctx).Allocate)
+}
+
+// checkAllocated returns txn.ErrBadTimestamp if there is a scheduler and it has not reached ts.
+func (s *Server) checkAllocated(ctx context.Context, ts uint64) error {
+	allocate := s.scheduler.allocator(ctx).Allocate
+	if allocate == nil {
+		return nil
+	}
+	return s.timestamps.CheckAllocated(ts, allocate)
+}
