@@ -39,8 +39,9 @@ type job[T any] struct {
 	// done processes a response; calls are not concurrent. Its error ends the job, except ErrTooLarge: then the items are sent
 	// again in smaller groups.
 	done func(items []T, res response) error
-	// unanswered, if not nil, is called when a request that may be repeated got no response: it may still take effect.
-	unanswered func()
+	// unanswered, if not nil, gets the items of a request that may be repeated and got no response: it
+	// may still take effect. Calls are not concurrent.
+	unanswered func(items []T)
 }
 
 // group is the items of one request.
@@ -64,9 +65,6 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		round := sendGroups(ctx, c, begun, j, groups)
 		if round.undetermined != nil && j.effect == writes {
 			return fmt.Errorf("%s: %w", j.what, round.undetermined)
-		}
-		if round.undetermined != nil && j.unanswered != nil {
-			j.unanswered()
 		}
 		if len(unlocated) > 0 {
 			round.noteRetry(outcome{err: errNoRegion, retry: true, reason: noLeader})
@@ -180,6 +178,9 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 				if errors.Is(o.err, ErrUndetermined) {
 					r.undetermined = o.err
 				}
+			}
+			if j.unanswered != nil && (o.undetermined || errors.Is(o.err, ErrUndetermined)) {
+				j.unanswered(part.items)
 			}
 			switch {
 			case o.retry:

@@ -174,7 +174,12 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 			result.Parts = append(result.Parts, p)
 			return nil
 		},
-		unanswered: func() { result.Unanswered = true },
+		unanswered: func(part []txn.Mutation) {
+			result.Unanswered = true
+			for _, m := range part {
+				result.UnansweredKeys = append(result.UnansweredKeys, m.Key)
+			}
+		},
 	}, req.Mutations)
 	return result, err
 }

@@ -83,7 +83,11 @@ func (s *simulation) runWithoutFaults() {
 		c := &workload.Client{History: s.history, ID: id, KV: kv, Random: s.newRandom()}
 		actors.Go(func() {
 			for busy.Err() == nil {
-				assert.NoError(s.t, c.Transact(s.ctx, 0), "a transaction, although nothing has failed")
+				if c.Random.IntN(5) > 0 {
+					assert.NoError(s.t, c.Transact(s.ctx, 0), "a transaction, although nothing has failed")
+				} else {
+					assert.NoError(s.t, c.LockInOrder(s.ctx), "a transaction that locks its keys in order")
+				}
 			}
 		})
 	}

@@ -5,9 +5,11 @@
 //	                                ├─► serve ─► handler ─► read ─────────────► Storage.Snapshot ─► raw.Get, Scan … ─► response
 //	BatchCommands ─► request of a ──┘  (limits,          ├► write ────────────► raw.Put … ─► latches ─► Storage.Write ─► response
 //	  (a stream)     frame              errors)          ├► readModifyWrite ──► latches ─► Snapshot ─► raw.CompareAndSwap ─► Write
+//	                                                     ├► query ────────────► fast commits ─► Snapshot ─► txn.Scan … ─► response
 //	                                                     └► execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─────► Write
 //
 // A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go, then execute.go.
+// For transactions, txn_execute.go has the steps of every write and of every read.
 // import.go and backup.go have two more services, for TiDB's tools. Their calls write or read many batches, and translate their own errors.
 //
 // # Invariants

@@ -63,6 +63,8 @@ type Prewritten struct {
 	Parts []Part
 	// Unanswered says that a request got no response and was sent again. The first copy may still arrive.
 	Unanswered bool
+	// UnansweredKeys are the keys of those requests, or nil if the cluster doesn't know them.
+	UnansweredKeys [][]byte
 }
 
 // Part is the part of a prewrite that one store has executed atomically. If Locked is not empty, it has locked none of its keys.

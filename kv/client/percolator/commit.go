@@ -38,6 +38,7 @@ const (
 // commit is the end of a transaction.
 type commit struct {
 	*Transaction
+	Cluster   Cluster // the cluster of the transaction, which Commit watches
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
@@ -78,14 +79,20 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 		return 0, nil
 	}
 	t.end = t.newCommit(mode)
+	watched := &watchedCluster{Cluster: t.Cluster, reached: map[string]bool{}}
+	t.end.Cluster = watched
 	if err := t.end.run(ctx); err != nil {
+		if keys := t.end.keys(); t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
+			t.end.outcome, t.end.rest = rolledBack, keys
+			err = withoutDoubt(err)
+		}
 		return 0, fmt.Errorf("commit transaction %d: %w", t.TS, err)
 	}
 	return t.end.commitTS, nil
 }
 
 func (t *Transaction) newCommit(mode Mode) *commit {
-	c := &commit{Transaction: t, minCommitTS: t.TS + 1, onePhase: mode == OnePhase}
+	c := &commit{Transaction: t, Cluster: t.Cluster, minCommitTS: t.TS + 1, onePhase: mode == OnePhase}
 	keys := slices.Sorted(maps.Keys(t.changes))
 	c.primary = t.choosePrimary([]byte(keys[0]))
 	size := 0

@@ -25,5 +25,5 @@
 //
 // # Reading order
 //
-// cluster.go, transaction.go, commit.go, resolve.go, lock.go. The tests in labs/tests/4d list the messages of each case.
+// cluster.go, transaction.go, commit.go, resolve.go, lock.go, doubt.go. The tests in labs/tests/4d list the messages of each case.
 package percolator

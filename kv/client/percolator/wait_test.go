@@ -18,6 +18,7 @@ import (
 type stubCluster struct {
 	Cluster
 	secondaries txn.SecondaryStatus
+	unanswered  [][]byte
 }
 
 func (stubCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
@@ -54,13 +55,36 @@ func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
 func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
 	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
 	checkWait := func(status txn.SecondaryStatus) error {
-		snapshot := Snapshot{Cluster: stubCluster{secondaries: status}, TS: 5}
-		c := &commit{Transaction: &Transaction{Snapshot: snapshot}, async: true, unanswered: true}
+		c := &commit{Transaction: &Transaction{Snapshot: Snapshot{TS: 5}}, async: true, unanswered: true}
+		c.Cluster = stubCluster{secondaries: status}
 		return c.checkWait(t.Context(), 1, younger)
 	}
 	assert.ErrorAs(t, checkWait(txn.SecondaryStatus{}), new(*txn.WriteConflictError), "the key is rolled back")
 	assert.NoError(t, checkWait(txn.SecondaryStatus{Locks: []*txn.KeyIsLockedError{{}}}), "the copy has locked it")
 	assert.NoError(t, checkWait(txn.SecondaryStatus{CommitTS: 7}), "the copy has committed it")
+}
+
+// Prewrite loses its requests for some keys. The other requests certainly fail.
+func (c stubCluster) Prewrite(context.Context, txn.PrewriteRequest) (Prewritten, error) {
+	return Prewritten{Unanswered: true, UnansweredKeys: c.unanswered}, context.DeadlineExceeded
+}
+
+func TestFailedCommitIsUndeterminedOnlyIfItMayHaveCommitted(t *testing.T) {
+	a, b := []byte("a"), []byte("b")
+	commit := func(unanswered ...[]byte) (*Transaction, error) {
+		core, err := Begin(t.Context(), stubCluster{unanswered: unanswered})
+		require.NoError(t, err)
+		require.NoError(t, core.Set(a, nil))
+		require.NoError(t, core.Set(b, nil))
+		_, err = core.Commit(t.Context(), AsyncCommit)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		return core, err
+	}
+	_, err := commit(a, b)
+	assert.ErrorIs(t, err, ErrUndetermined)
+	core, err := commit(a)
+	assert.NotErrorIs(t, err, ErrUndetermined, "no store has locked b")
+	assert.True(t, core.Unfinished(), "a is to be rolled back")
 }
 
 func TestLockedValuesCountTowardsTheSizeLimit(t *testing.T) {

@@ -20,7 +20,7 @@ const maxAttempts = 5
 
 // send sends a command to the regions of the keys, all at once, and again to those that don't respond in time or have changed. build
 // returns the command for the keys of one region, and done gets its result. The error is the first one of a command, or errLost.
-func send[T any](c *client, keys [][]byte, build func(keys [][]byte, retry bool) command, done func([][]byte, T)) (unanswered bool, err error) {
+func send[T any](c *client, keys [][]byte, build func(keys [][]byte, retry bool) command, done func([][]byte, T)) (unanswered [][]byte, err error) {
 	for attempt := 0; len(keys) > 0 && err == nil; attempt++ {
 		if c.stopped || attempt == maxAttempts {
 			return unanswered, errLost
@@ -30,7 +30,9 @@ func send[T any](c *client, keys [][]byte, build func(keys [][]byte, retry bool)
 		for _, p := range parts {
 			switch {
 			case p.err == errLost || p.err == errStale:
-				unanswered = unanswered || p.err == errLost
+				if p.err == errLost {
+					unanswered = append(unanswered, p.keys...)
+				}
 				keys = append(keys, p.keys...)
 			case p.err == nil:
 				result, _ := p.result.(T)
@@ -201,7 +203,7 @@ func (c *client) Prewrite(_ context.Context, req txn.PrewriteRequest) (result pe
 	mutations := func(keys [][]byte) []txn.Mutation {
 		return slices.DeleteFunc(slices.Clone(req.Mutations), func(m txn.Mutation) bool { return !contains(keys, m.Key) })
 	}
-	result.Unanswered, err = send(c, keys, func(keys [][]byte, retry bool) command {
+	result.UnansweredKeys, err = send(c, keys, func(keys [][]byte, retry bool) command {
 		part := req
 		part.Mutations, part.OnePC, part.Retry = mutations(keys), req.OnePC && len(keys) == len(req.Mutations), retry
 		c.addFeatures(&part, contains(keys, req.Primary))
@@ -218,6 +220,7 @@ func (c *client) Prewrite(_ context.Context, req txn.PrewriteRequest) (result pe
 		}
 		result.Parts = append(result.Parts, percolator.Part{Mutations: mutations(keys), Prewritten: prewritten})
 	})
+	result.Unanswered = len(result.UnansweredKeys) > 0
 	return result, err
 }
 

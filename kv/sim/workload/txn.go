@@ -120,6 +120,22 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	}))
 }
 
+// LockInOrder locks some keys in one call, and rolls back. It makes only one attempt, because such a
+// transaction is never the victim of a deadlock.
+func (c *Client) LockInOrder(ctx context.Context) error {
+	t, err := c.KV.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Rollback()
+	all := txnKeys(c.generation())
+	var keys [][]byte
+	for range 2 + c.Random.IntN(2) {
+		keys = append(keys, []byte(all[c.Random.IntN(Keys)]))
+	}
+	return t.LockKeys(ctx, keys...)
+}
+
 // Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats that after a conflict.
 func (c *Client) Die(ctx context.Context, after client.CommitPhase) error {
 	for {

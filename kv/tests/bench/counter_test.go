@@ -24,7 +24,7 @@ import (
 
 var (
 	counterClients = []int{1, 64, 300}
-	counterTime    = flag.Duration("counter-time", 3*time.Second, "how long the clients of BenchmarkCounter begin increments")
+	counterTime    = flag.Duration("counter-time", 3*time.Second, "how long the clients of BenchmarkCounter and BenchmarkBank begin transactions")
 	errOver        = errors.New("the run is over")
 )
 
@@ -54,13 +54,7 @@ func BenchmarkCounter(b *testing.B) {
 	for _, clients := range counterClients {
 		fmt.Printf("| %d |", clients)
 		for _, name := range []string{"etcd, optimistic", "etcd, pessimistic", "optimistic", "pessimistic"} {
-			if r := t.find(name, "counter", clients); r != nil {
-				fmt.Printf(" %.0f/s, %.0f ms, %.1f",
-					r.median(func(round int) float64 { return r.paces[round].rate }),
-					r.median(func(round int) float64 { return micros(r.paces[round].p99) / 1000 }),
-					r.median(func(round int) float64 { return 1 / (1 - r.paces[round].aborted) }))
-			}
-			fmt.Print(" |")
+			printAttempts(t.find(name, "counter", clients))
 		}
 		fmt.Println()
 	}
@@ -100,15 +94,32 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 			for i, value := range slices.Sorted(slices.Values(slices.Concat(values...))) {
 				require.Equal(b, i+1, value, "each value of the counter is written once")
 			}
-			commits := float64(len(all))
-			p := pace{rate: commits / elapsed.Seconds(), p99: percentile(all, 99), aborted: 1 - commits/float64(attempts.Load())}
-			b.ReportMetric(p.rate, "ops/s")
-			b.ReportMetric(micros(p.p99), "p99-µs")
-			b.ReportMetric(100*p.aborted, "aborted-%")
-			b.ReportMetric(0, "ns/op")
-			t.row(name, "counter", clients).paces[round] = p
+			t.row(name, "counter", clients).paces[round] = reportAttempts(b, all, elapsed, attempts.Load())
 		})
 	}
+}
+
+// reportAttempts reports the pace of transactions that were repeated until they committed. Their
+// times must be sorted.
+func reportAttempts(b *testing.B, times []time.Duration, elapsed time.Duration, attempts int64) pace {
+	commits := float64(len(times))
+	p := pace{rate: commits / elapsed.Seconds(), p99: percentile(times, 99), aborted: 1 - commits/float64(attempts)}
+	b.ReportMetric(p.rate, "ops/s")
+	b.ReportMetric(micros(p.p99), "p99-µs")
+	b.ReportMetric(100*p.aborted, "aborted-%")
+	b.ReportMetric(0, "ns/op")
+	return p
+}
+
+// printAttempts prints a cell with the rate, the 99th percentile, and the attempts for each commit.
+func printAttempts(r *row) {
+	if r != nil {
+		fmt.Printf(" %.0f/s, %.0f ms, %.1f",
+			r.median(func(round int) float64 { return r.paces[round].rate }),
+			r.median(func(round int) float64 { return micros(r.paces[round].p99) / 1000 }),
+			r.median(func(round int) float64 { return 1 / (1 - r.paces[round].aborted) }))
+	}
+	fmt.Print(" |")
 }
 
 // next returns the value after one that is stored, which is empty at first.

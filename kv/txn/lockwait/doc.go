@@ -13,7 +13,7 @@
 //
 // # Invariants
 //
-//  1. A request that would close a cycle of waiting requests doesn't wait.
+//  1. If a request would close a cycle of waiting requests, one of them is refused: see Victim.
 //  2. When a lock is released, the waiting transaction that began first goes on. A younger one can't take the lock meanwhile.
 //  3. A released lock is never forgotten: if the request that was woken leaves without the lock, the next one goes on.
 //  4. Reads and prewrites keep no place in the queue, and no request waits for them. Their drivers end their waits after a short time.

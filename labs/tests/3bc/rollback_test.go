@@ -83,6 +83,7 @@ func TestCommittedMergeIsNotRolledBack(t *testing.T) {
 }
 
 func TestUnreadableTombstoneStopsStore(t *testing.T) {
+	mustBe(withoutTarget(t, 7), epoch(2, 3), false) // a readable tombstone decides the merge
 	s := withoutTarget(t, 1)
 	s.MayFail, s.Data.FailRead = true, errors.New("the disk fails")
 	s.Cluster.Tick(1)

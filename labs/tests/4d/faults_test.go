@@ -40,6 +40,7 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 		for failAt := first; ; failAt++ {
 			r := newRecorder(t, reported)
 			r.failAt = failAt
+			r.now = 9 // the transactions of the locks are older
 			r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut)}
 			r.status = func(check int) (txn.Status, error) {
 				if check == 1 {

@@ -1,0 +1,125 @@
+// A bank: transfers between two accounts, which are mostly in different regions.
+
+package bench
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"tinykv/kv/client"
+	"tinykv/kv/txn/mvcc/memcomparable"
+)
+
+// bank is a row of the table.
+type bank struct{ accounts, clients int }
+
+var banks = []bank{{9, 1}, {9, 32}, {900, 32}}
+
+func (k bank) String() string { return fmt.Sprint(k.accounts, " accounts") }
+
+// account returns the key of an account. The first letter is one of three, and decides the region.
+func account(n int) []byte { return fmt.Appendf(nil, "%c%d", 'a'+n%3, n) }
+
+// A transfer moves 1 between two accounts for client c, and repeats that until it commits. It reads
+// the sender first, and calls attempt whenever it begins.
+type transfer func(ctx context.Context, c int, from, to []byte, attempt func()) error
+
+// BenchmarkBank measures transfers with three replicas, beside etcd's STM. At the end it prints the
+// medians of all rounds as the table that doc/measurements.md has.
+func BenchmarkBank(b *testing.B) {
+	var t table
+	for round := range *rounds {
+		b.Run(fmt.Sprintf("%d/etcd", round+1), func(b *testing.B) {
+			t.measureBank(b, round, "etcd", etcdTransfer(startEtcd(b).etcd))
+		})
+		b.Run(fmt.Sprintf("%d/stores", round+1), func(b *testing.B) {
+			cluster := startCluster(b, "lease")
+			splitAt(b, cluster, memcomparable.Encode([]byte("b")))
+			splitAt(b, cluster, memcomparable.Encode([]byte("c")))
+			ctx, c := newClient(b, cluster, true)
+			write(b, ctx, c, [][]byte{account(0), account(1), account(2)}, nil) // the regions have leaders
+			t.measureBank(b, round, "optimistic", transferWith(c, client.RunOptions{}))
+			t.measureBank(b, round, "pessimistic", transferWith(c, client.RunOptions{Pessimistic: true}))
+		})
+	}
+	fmt.Println("| accounts | clients | etcd | optimistic | pessimistic |\n|---|---|---|---|---|")
+	for _, k := range banks {
+		fmt.Printf("| %d | %d |", k.accounts, k.clients)
+		for _, name := range []string{"etcd", "optimistic", "pessimistic"} {
+			printAttempts(t.find(name, k.String(), k.clients))
+		}
+		fmt.Println()
+	}
+}
+
+// measureBank begins transfers for counterTime, whatever b.N is. A failed one ends the benchmark.
+func (t *table) measureBank(b *testing.B, round int, name string, move transfer) {
+	for _, k := range banks {
+		b.Run(fmt.Sprintf("%s/%d/%d", name, k.accounts, k.clients), func(b *testing.B) {
+			var attempts atomic.Int64
+			times := make([][]time.Duration, k.clients)
+			begun := time.Now()
+			var done sync.WaitGroup
+			for c := range k.clients {
+				random := rand.New(rand.NewPCG(uint64(c), 0))
+				done.Go(func() {
+					for time.Since(begun) < *counterTime {
+						from := random.IntN(k.accounts)
+						to := (from + 1 + random.IntN(k.accounts-1)) % k.accounts
+						start := time.Now()
+						if !assert.NoError(b, move(b.Context(), c, account(from), account(to), func() { attempts.Add(1) })) {
+							return
+						}
+						times[c] = append(times[c], time.Since(start))
+					}
+				})
+			}
+			done.Wait()
+			all := slices.Sorted(slices.Values(slices.Concat(times...)))
+			t.row(name, k.String(), k.clients).paces[round] = reportAttempts(b, all, time.Since(begun), attempts.Load())
+		})
+	}
+}
+
+// plus returns a balance with an amount added. A balance is empty at first.
+func plus(balance []byte, amount int) []byte {
+	n, _ := strconv.Atoi(string(balance))
+	return strconv.AppendInt(nil, int64(n+amount), 10)
+}
+
+func transferWith(c *client.Client, opts client.RunOptions) transfer {
+	return func(ctx context.Context, _ int, from, to []byte, attempt func()) error {
+		return c.RunWith(ctx, opts, func(t *client.Txn) error {
+			attempt()
+			sender, _, fromErr := t.Get(ctx, from)
+			receiver, _, toErr := t.Get(ctx, to)
+			return cmp.Or(fromErr, toErr, t.Set(from, plus(sender, -1)), t.Set(to, plus(receiver, 1)))
+		})
+	}
+}
+
+func etcdTransfer(clients []*clientv3.Client) transfer {
+	return func(ctx context.Context, c int, from, to []byte, attempt func()) error {
+		_, err := concurrency.NewSTM(clients[c%connections], func(stm concurrency.STM) error {
+			attempt()
+			sender := stm.Get(string(from))
+			receiver := stm.Get(string(to))
+			stm.Put(string(from), string(plus([]byte(sender), -1)))
+			stm.Put(string(to), string(plus([]byte(receiver), 1)))
+			return nil
+		}, concurrency.WithAbortContext(ctx))
+		return err
+	}
+}
