@@ -208,7 +208,7 @@ stress/transactions: ## simulate transactions with faults and garbage collection
 stress/nodes: ## run whole nodes and clients with faults, in virtual time | RUNS=1000 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^TestWholeNodes$$' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
-stress/waits: ## contend for keys on whole nodes without faults: no wait may time out | RUNS=300 SEED=1
+stress/waits: ## contend for keys without faults: no wait may time out | RUNS=300 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
 stress/health: ## inject each fault, and see the cluster name it and heal

@@ -150,3 +150,41 @@ func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 		assert.Equal(t, 3*latency, time.Since(begun), "read, check the status, read")
 	})
 }
+
+// Another client writes a and b after each of the first attempts has read them, and once more while
+// the last attempt waits for its lock.
+func TestRunLocksFirstAfterThreeConflictsAndStillReadsOneSnapshot(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		c := cluster.connect(&link{})
+		attempts := 0
+		err := c.Run(t.Context(), func(txn *client.Txn) error {
+			attempts++
+			if attempts > 3 {
+				assert.Equal(t, "late", get(t, txn, "a"), "the locked key")
+				assert.Equal(t, "late", get(t, txn, "b"), "a key without a lock")
+				return set(txn, "a", "mine")
+			}
+			rival := begin(t, c)
+			require.NoError(t, set(rival, "a", "early", "b", "early"))
+			require.NoError(t, rival.Commit(t.Context()))
+			if attempts == 3 {
+				late := begin(t, c)
+				require.NoError(t, late.LockKeys(t.Context(), []byte("a")))
+				require.NoError(t, set(late, "a", "late", "b", "late"))
+				time.AfterFunc(time.Second/2, func() { assert.NoError(t, late.Commit(t.Context())) })
+			}
+			return set(txn, "a", "mine")
+		})
+		require.NoError(t, err)
+		assert.Equal(t, 4, attempts)
+	})
+}
+
+func TestRolledBackLocksAreNoConflictForTheNextTransaction(t *testing.T) {
+	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		txn := begin(t, cluster.connect(&link{}))
+		require.NoError(t, txn.LockKeys(t.Context(), []byte("a"), []byte("z")))
+		txn.Rollback()
+		assert.Empty(t, cluster.locks())
+	})
+}

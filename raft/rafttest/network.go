@@ -98,6 +98,9 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 	}
 	to := int(m.To - 1)
 	lost := w.cut[n.index()*w.n+to] || w.lossPerMille > 0 && c.rnd.IntN(1000) < w.lossPerMille
+	if m.Type == raft.MsgTimeoutNow {
+		c.cover("leadership handed over")
+	}
 	if m.Type == raft.MsgSnap {
 		c.cover("snapshot sent")
 		report := raft.Message{To: m.To, Reject: lost}

@@ -63,7 +63,7 @@ type Prewritten struct {
 	Parts []Part
 	// Unanswered says that a request got no response and was sent again. The first copy may still arrive.
 	Unanswered bool
-	// UnansweredKeys are the keys of those requests, or nil if the cluster doesn't know them.
+	// UnansweredKeys are the keys of those requests, if the cluster can tell them.
 	UnansweredKeys [][]byte
 }
 

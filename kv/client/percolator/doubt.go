@@ -13,8 +13,8 @@ import (
 // watchedCluster is the Cluster of a commit. It remembers which keys the prewrites may have locked.
 type watchedCluster struct {
 	Cluster
-	reached    map[string]bool
-	reachedAll bool
+	reached map[string]bool
+	named   bool // the cluster has named the keys of an unanswered request
 }
 
 // Prewrite implements Cluster.
@@ -27,15 +27,15 @@ func (w *watchedCluster) Prewrite(ctx context.Context, req txn.PrewriteRequest) 
 	}
 	for _, key := range result.UnansweredKeys {
 		w.reached[string(key)] = true
+		w.named = true
 	}
-	w.reachedAll = w.reachedAll || result.Unanswered && result.UnansweredKeys == nil
 	return result, err
 }
 
 // mayHaveCommitted reports whether no key is known to lack its prewrite. A transaction commits only
 // with all its keys, however many of its other requests are unanswered.
 func (w *watchedCluster) mayHaveCommitted(keys [][]byte) bool {
-	return w.reachedAll || !slices.ContainsFunc(keys, func(key []byte) bool { return !w.reached[string(key)] })
+	return !w.named || !slices.ContainsFunc(keys, func(key []byte) bool { return !w.reached[string(key)] })
 }
 
 // withoutDoubt returns the cause that an error of commit.run wraps beside ErrUndetermined.

@@ -282,11 +282,11 @@ var rules = map[string]string{"": safety.Headline()}
 // Continuous transfers while nodes crash and the network fails.
 func TestTransfersUnderFaults(t *testing.T) {
 	for _, w := range []rafttest.Scenario{
-		{Name: "quorum", Options: rafttest.Options{Bias: rafttest.BiasTransfers}, MustCover: []string{"transfer requested"}},
+		{Name: "quorum", Options: rafttest.Options{Bias: rafttest.BiasTransfers}, MustCover: []string{"leadership handed over"}},
 		{Name: "lease", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Ticks: 600,
-			Config: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"transfer requested"}},
+			Config: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"leadership handed over"}},
 		{Name: "changing", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Spares: 2, Ticks: 600},
-			MustCover: []string{"transfer requested"}},
+			MustCover: []string{"leadership handed over"}},
 	} {
 		w.Seeds, w.Rules = 30, rules
 		rafttest.RunSeeds(t, w)
