@@ -220,7 +220,7 @@ stress/crash: ## kill -9 a server while it is written to | KILLS=300
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)
 
 stress/failover: ## kill -9 the leader of three schedulers under load | KILLS=50
-	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./scheduler -kills $(or $(KILLS),50)
+	$(GO) test -count=1 -timeout 60m -v -run '^TestNextLeader' -bench Timestamps ./kv -leader-kills $(or $(KILLS),50)
 
 stress/chaos: ## kill real stores, also at fail points; check histories | ROUNDS=200
 	$(GO) test -count=1 -timeout 90m -v -run '^TestChaos' ./kv -rounds $(or $(ROUNDS),200)

@@ -1,16 +1,18 @@
-// The commands "backup" and "restore".
+// The commands "backup", "restore" and "verify-backup".
 
 package main
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"tinykv/kv/client"
+	"tinykv/kv/sys/atomicfile"
 	"tinykv/kv/sys/security"
 	"tinykv/kv/tools/backup"
 )
@@ -39,10 +41,27 @@ interrupted, the same command continues it. See doc/recovery.md.`,
 	})
 }
 
+func newVerifyBackupCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "verify-backup DIR",
+		Short:   "Check that a backup is complete and intact, without a cluster",
+		Example: "  go run ./kv verify-backup /tmp/backup",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			begun := time.Now()
+			m, err := backup.Job{Dir: args[0], Out: cmd.ErrOrStderr()}.Verify(cmd.Context())
+			if err == nil {
+				printManifest(cmd.OutOrStdout(), "verified", m, begun)
+			}
+			return err
+		},
+	}
+}
+
 // withJob makes a command run a backup or a restore.
 func withJob(run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command) *cobra.Command {
 	var job backup.Job
-	cmd.Args = cobra.ExactArgs(1)
+	cmd.Args = cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error { return atomicfile.CheckLocal(args[0]) })
 	cmd.Flags().IntVar(&job.Concurrency, "concurrency", backup.DefaultConcurrency, "number of regions in progress at once")
 	return withCluster(cmd, func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error {
 		if job.Concurrency < 1 || job.Concurrency > 1024 {
@@ -55,12 +74,16 @@ func withJob(run func(backup.Job, context.Context) (*backup.Manifest, error), do
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s cluster %d at timestamp %d in %v\n", done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))
-		for _, kind := range []backup.Kind{backup.Txn, backup.RawDefault, backup.RawLock, backup.RawWrite} {
-			if sum := m.Checksum(kind); sum.Pairs > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: %d pairs, %d bytes, crc64xor %016x\n", kind, sum.Pairs, sum.Bytes, sum.XOR)
-			}
-		}
+		printManifest(cmd.OutOrStdout(), done, m, begun)
 		return nil
 	})
+}
+
+func printManifest(out io.Writer, done string, m *backup.Manifest, begun time.Time) {
+	fmt.Fprintf(out, "%s cluster %d at timestamp %d in %v\n", done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))
+	for _, kind := range []backup.Kind{backup.Txn, backup.RawDefault, backup.RawLock, backup.RawWrite} {
+		if sum := m.Checksum(kind); sum.Pairs > 0 {
+			fmt.Fprintf(out, "%s: %d pairs, %d bytes, crc64xor %016x\n", kind, sum.Pairs, sum.Bytes, sum.XOR)
+		}
+	}
 }

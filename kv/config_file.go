@@ -1,4 +1,4 @@
-// The configuration file of serve: flags by their names, in TOML.
+// The configuration file of serve or scheduler: flags by their names, in TOML.
 //
 //	data-dir = "/var/lib/tinykv"
 //	scheduler = "10.0.0.9:2379"

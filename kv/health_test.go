@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
@@ -25,6 +26,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/node"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/security"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/play"
 	scheduler "tinykv/scheduler/client"
@@ -70,6 +72,32 @@ func (p *patient) awaitPage(url, want string) {
 	})
 }
 
+// problemsAt returns the view of health of the scheduler at addr.
+func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health scheduler.Health) {
+	res, err := (&http.Client{Transport: tls.Transport()}).Get(tls.Scheme() + "://" + addr + "/pd/api/v1/problems")
+	require.NoError(t, err)
+	defer res.Body.Close()
+	require.NoError(t, json.NewDecoder(res.Body).Decode(&health))
+	return health
+}
+
+// awaitRemedy waits for a problem whose remedy says something. The caller must then do that, and call awaitHealthy.
+func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		health := problemsAt(c, tls, addr)
+		matches := func(p scheduler.Problem) bool { return p.Kind.String() == kind && strings.Contains(p.String(), says) }
+		assert.True(c, slices.ContainsFunc(health, matches), health)
+	}, stepLimit, 250*time.Millisecond)
+}
+
+func awaitHealthy(t *testing.T, tls *security.TLS, addr string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		assert.Empty(c, problemsAt(c, tls, addr))
+	}, stepLimit, 250*time.Millisecond)
+}
+
 func (p *patient) regions(c require.TestingT) []scheduler.RegionInfo {
 	regions, err := p.kv.Scheduler().ScanRegions(p.t.Context(), region.Range{}, 0)
 	require.NoError(c, err)
@@ -103,7 +131,12 @@ func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 		}
 	}
 	assert.ErrorContains(t, p.Restart(step(t), 2), node.ReplaceAdvice)
-	p.awaitPage(p.SchedulerAddr()+"/healthz", "no majority without store 1, store 2, store 3")
+	awaitRemedy(t, nil, p.SchedulerAddr(), "no-majority", "without store 1, store 2, store 3")
+
+	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n") // the scheduler itself is healthy
+	status := newCommand(t, "shell", "--scheduler", p.SchedulerAddr(), "status")
+	assert.Error(t, status.Run())
+	assert.Regexp(t, `health +critical`, status.out.String())
 }
 
 func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
@@ -131,7 +164,7 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	require.NoError(t, shell.Run(), shell.err.String())
 	assert.Regexp(t, fmt.Sprintf(`(?m)^%d +\S+ +disconnected `, dead), shell.out.String())
 	require.NoError(t, p.kv.Scheduler().RemoveStore(step(t), dead))
-	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+	awaitHealthy(t, nil, p.SchedulerAddr())
 }
 
 func TestClusterReplicatesOnASmallDisk(t *testing.T) {
@@ -175,21 +208,37 @@ func TestDeletedRangeFreesTheDisk(t *testing.T) {
 }
 
 func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
-	p := newPatient(t)
-	require.NoError(t, p.RestartWith(step(t), 3, limited("-n 128")))
-	status, err := p.Status(step(t), 3)
-	require.NoError(t, err)
-	var conns []net.Conn
-	for range 128 {
-		c, err := net.Dial("tcp", status.Store)
-		require.NoError(t, err)
-		conns = append(conns, c)
+	for role, leader := range map[string]uint64{"leader": 3, "follower": 1} {
+		t.Run(role, func(t *testing.T) {
+			p := newPatient(t)
+			require.NoError(t, p.RestartWith(step(t), 3, limited("-n 128")))
+			require.NoError(t, p.TransferLeader(step(t), leader))
+			status, err := p.Status(step(t), 3)
+			require.NoError(t, err)
+			var conns []net.Conn
+			for range 128 {
+				c, err := net.Dial("tcp", status.Store)
+				require.NoError(t, err)
+				conns = append(conns, c)
+			}
+			awaitRemedy(t, nil, p.SchedulerAddr(), "too-many-connections", "close connections")
+			for _, c := range conns {
+				c.Close()
+			}
+			awaitHealthy(t, nil, p.SchedulerAddr())
+		})
 	}
-	p.awaitPage(p.SchedulerAddr()+"/healthz", "warning: store 3: it refuses connections")
-	for _, c := range conns {
-		c.Close()
+}
+
+func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sleeps for 11 seconds: make stress NAME=health, make race")
 	}
-	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+	t.Parallel()
+	c := newCommand(t, "play")
+	c.Stdin = strings.NewReader("leader 3\npause 3\nregions\nregion a\nstores\nstatus\nmembers\nsleep 11s\n")
+	require.NoError(t, c.Run(), c.err.String())
+	assert.Regexp(t, `\(end\) +\? `, c.out.String(), "the size is unknown")
 }
 
 func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
@@ -208,7 +257,7 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 		assert.False(c, slices.ContainsFunc(p.regions(c), func(r scheduler.RegionInfo) bool { return r.Leader.StoreID == 1 }))
 	})
 	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "off"))
-	p.awaitPage(p.SchedulerAddr()+"/healthz", "200 OK\nok\n")
+	awaitHealthy(t, nil, p.SchedulerAddr())
 	p.awaitPage(status.Status+"/healthz", "200 OK\nok\n")
 }
 

@@ -82,9 +82,11 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 
 	require.NoError(t, os.RemoveAll(dir))
 	awaitHealth("keeps its old certificate")
+	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the files")
 	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
 	require.NoError(t, err)
 	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})...)
 	assert.Zero(t, awaitExit(t, shell), shell.Log())
 	awaitHealth("^ok")
+	awaitHealthy(t, tls, ready["scheduler"])
 }

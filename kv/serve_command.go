@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"tinykv/kv/engine/open"
 	"tinykv/kv/node"
 	"tinykv/kv/sys/launcher"
-	"tinykv/kv/sys/security"
 	"tinykv/raft"
 )
 
@@ -46,8 +44,8 @@ var readModes = map[string]raft.ReadMode{"lease": raft.ReadLease, "index": raft.
 // serveFlags are the flags of serve.
 type serveFlags struct {
 	node.Config
-	certificates                           security.Files
-	configFile, reads, logLevel, logFormat string
+	process processFlags
+	reads   string
 }
 
 func newServeCommand() *cobra.Command {
@@ -73,7 +71,7 @@ func serveCommand() (*cobra.Command, *serveFlags) {
 		Use:   "serve",
 		Short: "Run a store: alone, or as part of a cluster",
 		Long: `Run a store. Without --scheduler it is a standalone store: a cluster of its own, without replicas, with a scheduler in
-its process. With --scheduler it joins the cluster of that scheduler (go run ./scheduler), which copies each region to three
+its process. With --scheduler it joins the cluster of that scheduler (kv scheduler), which copies each region to three
 stores.
 
 A store that serves prints one line to the standard output, with the addresses for clients:
@@ -89,23 +87,18 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
   go run ./kv serve --config store1.toml`,
 		Args: cobra.NoArgs,
 	}
+	f.process.add(cmd, "127.0.0.1:20160")
 	flags := cmd.Flags()
-	flags.StringVar(&f.configFile, configFlag, "", "file with flags, in TOML")
-	flags.StringVar(&f.DataDir, "data-dir", "", "directory for the data; is made if it does not exist")
 	flags.StringVar(&f.Engine, "engine", open.Default, "storage engine: "+strings.Join(open.Names, ", "))
-	flags.StringVar(&f.Addr, "addr", "127.0.0.1:20160", "address to listen on; port 0 means any free port")
-	flags.StringVar(&f.StatusAddr, "status-addr", "127.0.0.1:20180", "address for metrics, profiles and status")
-	flags.StringVar(&f.SchedulerAddr, schedulerAddrFlag, "127.0.0.1:2379", "address for the scheduler of a standalone store")
+	flags.StringVar(&f.StatusAddr, "status-addr", "",
+		"address for metrics, profiles and status (default: port 20180 on the host of --addr)")
+	flags.StringVar(&f.SchedulerAddr, schedulerAddrFlag, "",
+		"address for the scheduler of a standalone store (default: port 2379 on the host of --addr)")
 	flags.Var(&f.API, apiFlag, "which clients a new standalone store is for: txn (transactions and raw pairs, the "+
 		"default) or raw (raw pairs only); for a cluster it is a flag of the scheduler")
-	flags.StringVar(&f.AdvertiseHost, "advertise-host", "", "host that clients and other stores dial, if it is another one")
-	flags.StringSliceVar(&f.AllowedHosts, "allowed-hosts", nil, "names by which HTTP clients reach this store, beside the advertised one")
 	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute, "time between two removals of expired pairs from the disk")
 	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime, "how long old versions of transactions are kept; use the same on "+
 		"all stores. With TiDB, tidb_gc_life_time decides instead")
-	flags.StringVar(&f.logLevel, "log-level", "info", "lowest level that is logged: debug, info, warn, error")
-	flags.StringVar(&f.logFormat, "log-format", "text", "format of the log on the standard error: text, json")
-	f.certificates.AddFlags(flags)
 
 	flags.StringSliceVar(&f.Schedulers, schedulerFlag, nil, "addresses of the cluster's scheduler")
 	flags.StringToStringVar(&f.Labels, "labels", nil, "where the store is, such as zone=eu1,host=h7: see --location-labels of the scheduler")
@@ -129,17 +122,11 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 
 // complete reads the configuration file, and derives the settings that flags don't set directly, such as the logger and TLS.
 func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
-	if f.configFile != "" {
-		if err := applyConfig(cmd, f.configFile); err != nil {
-			return err
-		}
-	}
-	if f.Logger, err = newLogger(cmd.ErrOrStderr(), f.logLevel, f.logFormat); err != nil {
+	if f.Logger, f.TLS, err = f.process.load(cmd); err != nil {
 		return err
 	}
-	if f.TLS, err = f.certificates.Load(); err != nil {
-		return err
-	}
+	f.DataDir, f.Addr = f.process.dataDir, f.process.addr
+	f.AdvertiseHost, f.AllowedHosts = f.process.advertiseHost, f.process.allowedHosts
 	mode, ok := readModes[f.reads]
 	if !ok {
 		return fmt.Errorf("--reads %q: use lease or index", f.reads)
@@ -186,18 +173,4 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
 	return cmp.Or(n.Close(limit), err)
-}
-
-func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
-	var lowest slog.Level
-	if err := lowest.UnmarshalText([]byte(level)); err != nil {
-		return nil, fmt.Errorf("--log-level %q: use debug, info, warn or error", level)
-	}
-	switch format {
-	case "text":
-		return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: lowest})), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: lowest})), nil
-	}
-	return nil, fmt.Errorf("--log-format %q: use text or json", format)
 }

@@ -78,7 +78,7 @@ region-max-size = "8MiB"
 faults = true
 `, "--engine", "pebble")
 	require.NoError(t, err)
-	assert.Equal(t, "/from/file", flags.DataDir)
+	assert.Equal(t, "/from/file", flags.process.dataDir)
 	assert.Equal(t, "pebble", flags.Engine, "the command line has priority")
 	assert.Equal(t, []string{"a:1", "b:2"}, flags.Schedulers)
 	assert.Equal(t, 5*time.Minute, flags.SweepInterval)

@@ -1,4 +1,4 @@
-// Backup and restore (package br) on whole nodes in virtual time.
+// Backup and restore (package backup) on whole nodes in virtual time.
 
 package node
 
@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ import (
 	"tinykv/kv/region"
 	"tinykv/kv/tools/backup"
 	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
 )
 
 var rawCFs = []string{"default", "lock", "write"}
@@ -247,5 +249,49 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 		}
 		c.setAll([]client.Pair{{Key: []byte("x")}})
 		c.assertRestoreIsRefused("not empty")
+	})
+}
+
+func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		noise := make([]byte, 4<<20)
+		_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+		require.NoError(c.t, c.kv.Raw().Put(c.ctx, []byte("noise"), noise))
+		require.NoError(c.t, c.kv.Raw().Put(c.ctx, []byte("zeros"), make([]byte, 4<<20)))
+		c.mustBackUp()
+		c.deleteAll()
+		leaveRoom := func(mib uint64) {
+			c.machines[0].setFree(500)
+			time.Sleep(noticeLimit) // the engine compacts
+			needed := 500 - c.machines[0].node().space.last.Load().Available>>20
+			c.machines[0].setFree(needed + 64 + mib)
+			time.Sleep(5 * time.Second)
+		}
+		leaveRoom(2)
+		c.assertRestoreIsRefused("make room, or add stores; nothing was written")
+		assert.False(c.t, c.health().Has(cluster.UnfinishedRestore))
+
+		leaveRoom(6)
+		err := c.interrupted(20, c.job.Restore)
+		assert.ErrorIs(c.t, err, context.Canceled, "zeros take no room")
+	})
+}
+
+func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
+	withBackupCluster(t, 1, func(c *backupCluster) {
+		m := c.mustBackUp()
+		c.deleteAll()
+		require.Error(c.t, c.interrupted(20, c.job.Restore))
+		file := m.Files[slices.IndexFunc(m.Files, func(f backup.File) bool { return f.Kind == backup.RawDefault && f.Pairs > 1 })]
+		foreign := append(file.First, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
+		require.NoError(c.t, c.kv.Raw().Put(c.ctx, foreign, nil))
+		_, err := c.job.Restore(c.ctx)
+		require.ErrorContains(c.t, err, "delete the key, and run the command again")
+		assert.True(c.t, c.health().Has(cluster.UnfinishedRestore))
+
+		require.NoError(c.t, c.kv.Raw().Delete(c.ctx, foreign))
+		_, err = c.job.Restore(c.ctx)
+		assert.NoError(c.t, err)
+		assert.Empty(c.t, c.health())
 	})
 }

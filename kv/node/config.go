@@ -9,13 +9,12 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/encoding/gzip"
 
 	"tinykv/kv/engine/open"
+	"tinykv/kv/sys/listener"
 	"tinykv/kv/sys/security"
 	"tinykv/raft"
 	"tinykv/scheduler/client"
@@ -27,6 +26,7 @@ type Config struct {
 	Engine  string // one of open.Names; "" means open.Default
 
 	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, host:port. Port 0 means any free port.
+	// The defaults of the last two are the ports 20180 and 2379 on the host of Addr.
 	Addr       string
 	StatusAddr string
 
@@ -94,6 +94,8 @@ func (c Config) withDefaults() Config {
 	if c.system.fs == nil {
 		c.system = realSystem
 	}
+	c.StatusAddr = cmp.Or(c.StatusAddr, listener.WithPort(c.Addr, "20180"))
+	c.SchedulerAddr = cmp.Or(c.SchedulerAddr, listener.WithPort(c.Addr, "2379"))
 	c.GCLifeTime = cmp.Or(c.GCLifeTime, DefaultGCLifeTime)
 	c.RegionMaxSize = cmp.Or(c.RegionMaxSize, DefaultRegionMaxSize)
 	c.RegionMaxKeys = cmp.Or(c.RegionMaxKeys, DefaultRegionMaxKeys)
@@ -143,13 +145,8 @@ func (c *Config) check() error {
 }
 
 func (c *Config) checkAddresses() error {
-	if c.AdvertiseHost != "" {
-		if err := checkHost(c.AdvertiseHost); err != nil {
-			return fmt.Errorf("--advertise-host %s: %w", c.AdvertiseHost, err)
-		}
-	}
 	for _, addr := range c.Schedulers {
-		if err := checkDialable(addr); err != nil {
+		if err := listener.CheckDialable(addr); err != nil {
 			return fmt.Errorf("--scheduler %q: %w; use HOST:PORT, such as 127.0.0.1:2379", addr, err)
 		}
 	}
@@ -158,42 +155,9 @@ func (c *Config) checkAddresses() error {
 		listens = append(listens, struct{ flag, addr string }{"scheduler-addr", c.SchedulerAddr})
 	}
 	for _, l := range listens {
-		host, _, err := net.SplitHostPort(l.addr)
-		if err != nil {
+		if _, _, err := net.SplitHostPort(l.addr); err != nil {
 			return fmt.Errorf("--%s %q: use HOST:PORT, such as 127.0.0.1:20160; port 0 is any free port", l.flag, l.addr)
 		}
-		if err := checkHost(host); err != nil && c.AdvertiseHost == "" {
-			return fmt.Errorf("--%s %s: %w; set --advertise-host to the name or address of this machine", l.flag, l.addr, err)
-		}
-		if err := c.TLS.CheckHost(cmp.Or(c.AdvertiseHost, host)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkDialable returns an error if clients can't dial addr.
-func checkDialable(addr string) error {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return errors.New("it is not an address")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("port %q can't be dialed", port)
-	}
-	return checkHost(host)
-}
-
-// checkHost returns an error if clients can't dial host.
-func checkHost(host string) error {
-	ip := net.ParseIP(host)
-	switch {
-	case host == "":
-		return errors.New("it has no host that clients can dial")
-	case ip != nil && ip.IsUnspecified():
-		return fmt.Errorf("clients can't dial %s", host)
-	case ip == nil && strings.ContainsAny(host, " =,;:/@"):
-		return fmt.Errorf("%q is not a host", host)
 	}
 	return nil
 }

@@ -1,14 +1,17 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestConfigThatCannotWorkIsRefused(t *testing.T) {
@@ -29,6 +32,10 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 		{"no host", "set --advertise-host", func(c *Config) { c.SchedulerAddr = ":2379" }},
 		{"advertised port", "--advertise-host me:80", func(c *Config) { c.AdvertiseHost = "me:80" }},
 		{"advertised address of all interfaces", "clients can't dial ::", func(c *Config) { c.AdvertiseHost = "::" }},
+		{"advertised loopback", "other machines can't reach kv1:", func(c *Config) { c.AdvertiseHost = "kv1" }},
+		{"status on loopback", "--status-addr 127.0.0.1:0 listens on", func(c *Config) { c.Addr, c.AdvertiseHost = "0.0.0.0:0", "kv1" }},
+		{"scheduler on another machine", "can't reach this store at 127.0.0.1", func(c *Config) { c.Schedulers = []string{"10.0.0.1:2379"} }},
+		{"directory in a bucket", "not a directory of this machine", func(c *Config) { c.DataDir = "s3://bucket/data" }},
 		{"scheduler without port", "use HOST:PORT", func(c *Config) { c.Schedulers = []string{"nonsense"} }},
 		{"scheduler with a named port", `port "http"`, func(c *Config) { c.Schedulers = []string{"a:http"} }},
 		{"scheduler with port 0", `port "0"`, func(c *Config) { c.Schedulers = []string{"a:0"} }},
@@ -51,6 +58,23 @@ func TestAdvertisedHostReplacesThatOfTheAddresses(t *testing.T) {
 	n := start(t, cfg)
 	assert.Regexp(t, `^localhost:\d+$`, n.Addr())
 	assert.NoError(t, connect(t, n.SchedulerAddr()).Put(step(t), []byte("k"), []byte("v")))
+}
+
+func TestOtherAddressesFollowTheHostOfTheFirst(t *testing.T) {
+	cfg := Config{Addr: "0.0.0.0:20160"}.withDefaults()
+	assert.Equal(t, []string{"0.0.0.0:20180", "0.0.0.0:2379"}, []string{cfg.StatusAddr, cfg.SchedulerAddr})
+}
+
+func TestFailedStartLeavesANewVolumeAsItWas(t *testing.T) {
+	cfg := config(t)
+	cfg.Schedulers = []string{"127.0.0.1:1"}
+	require.NoError(t, os.MkdirAll(filepath.Join(cfg.DataDir, "lost+found"), 0o700))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := Start(ctx, cfg)
+	require.ErrorIs(t, err, context.Canceled)
+	left, _ := filepath.Glob(filepath.Join(cfg.DataDir, "*"))
+	assert.Equal(t, []string{filepath.Join(cfg.DataDir, "lost+found")}, left)
 }
 
 func TestFullDiskAtTheStartSaysWhatToDo(t *testing.T) {

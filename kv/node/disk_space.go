@@ -1,36 +1,173 @@
-// Disk space for snapshots and imports: they must not take the space that the store needs for its log.
+// Disk space. A store keeps a reserve free for its raft log and for deletions. Puts, snapshots and
+// imports must not take it: equal disks fill together, and all stores would end at once.
+//
+// Other programs can still fill the disk, and that ends the store. So it keeps a spare file, which
+// it deletes to start again. CockroachDB calls such a file a ballast.
 
 package node
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tinykv/kv/engine/pebble"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/transport"
+	"tinykv/kv/region"
 	"tinykv/scheduler/client"
 )
 
-// checkReserve returns an error if a disk has only its reserve left. The sizes are in bytes, or zeros if they are unknown.
-func checkReserve(capacity, available uint64) error {
-	if disk := (client.StoreStats{Capacity: capacity, Available: available}); available < disk.Reserve() {
-		return fmt.Errorf("the disk has %d MiB left, of which %d are reserved: make room on it", available>>20, disk.Reserve()>>20)
+const (
+	// With less than nearlyFullBytes free beside the reserve, one second of writes could fill the
+	// disk. Then the store also measures after each measureBytes that it accepts.
+	nearlyFullBytes = 1 << 30
+	measureBytes    = 256 << 10
+	// newsBytes is a change of the free space that the scheduler should hear of within a second.
+	newsBytes = 4 << 20
+)
+
+// diskSpace is what a store knows of the space on its own disk, and on those of other stores.
+type diskSpace struct {
+	last       atomic.Pointer[client.StoreStats] // has only Capacity, Available and UsedSize
+	used       atomic.Uint64                     // by the data, in bytes
+	accepted   atomic.Int64                      // bytes since the last measurement
+	fullStores atomic.Pointer[[]uint64]          // other stores that are out of space; may be nil
+}
+
+// measureSpace records the space of the disk, and returns it. The space that the engine needs for
+// data that it has already accepted doesn't count as available.
+func (n *Node) measureSpace() *client.StoreStats {
+	n.space.accepted.Store(0)
+	disk := &client.StoreStats{UsedSize: n.space.used.Load()}
+	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
+	if e, ok := n.registration.data.(*pebble.Engine); ok && isNearlyFull(disk) {
+		stats, _ := e.Stats() // zeros while the store stops
+		disk.Available -= min(disk.Available, stats.NeededBytes)
+	}
+	n.space.last.Store(disk)
+	return disk
+}
+
+func isNearlyFull(disk *client.StoreStats) bool {
+	return disk.Capacity > 0 && disk.Available < disk.Reserve()+nearlyFullBytes
+}
+
+// checkSpace returns a region.DiskFullError if the disk has only its reserve left. Otherwise the
+// caller may write about this many bytes.
+func (n *Node) checkSpace(bytes int) error {
+	disk := n.space.last.Load()
+	if isNearlyFull(disk) && n.space.accepted.Add(int64(bytes)) >= measureBytes {
+		disk = n.measureSpace()
+	}
+	if disk.IsOutOfSpace() {
+		return &region.DiskFullError{StoreIDs: []uint64{n.StoreID()}}
 	}
 	return nil
+}
+
+// checkPut implements server.Options.CheckPut. The leader refuses if its own disk is full, or if
+// the other disks that have room don't make a majority. Otherwise a leader with a large disk would
+// end its followers.
+func (n *Node) checkPut(regionID uint64, bytes int) error {
+	own, full := n.checkSpace(bytes), n.space.fullStores.Load()
+	if own == nil && full == nil {
+		return nil
+	}
+	v := n.storage.View(regionID)
+	switch {
+	case v == nil || !v.Leads():
+		return nil // the storage names the leader, which may have room
+	case own != nil:
+		return own
+	}
+	return checkMajorityHasRoom(v, *full)
+}
+
+func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
+	var full []uint64
+	voters, withRoom := 0, 0
+	for _, p := range v.Region.Peers {
+		if slices.Contains(v.Learners, p.ID) {
+			continue
+		}
+		voters++
+		if slices.Contains(fullStores, p.StoreID) {
+			full = append(full, p.StoreID)
+		} else if !slices.Contains(v.Down, p.ID) {
+			withRoom++
+		}
+	}
+	if len(full) > 0 && withRoom <= voters/2 {
+		return &region.DiskFullError{StoreIDs: full}
+	}
+	return nil
+}
+
+// noteFullStores records which other stores the response to a heartbeat calls full. It returns the
+// rest of the response, which is about this store.
+func (n *Node) noteFullStores(response client.Health) (own client.Health) {
+	var full []uint64
+	for _, p := range response {
+		if p.Store != 0 && p.Store != n.StoreID() {
+			full = append(full, p.Store)
+		} else {
+			own = append(own, p)
+		}
+	}
+	if len(full) == 0 {
+		n.space.fullStores.Store(nil)
+	} else {
+		n.space.fullStores.Store(&full)
+	}
+	return own
+}
+
+// releaseSpare deletes the spare file if the store may need its space to start.
+func (n *Node) releaseSpare() {
+	var disk client.StoreStats
+	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
+	if disk.IsLowOnSpace() && n.cfg.system.fs.Remove(n.dir.Spare()) == nil {
+		n.cfg.Logger.Warn("the disk is full: deleted the spare file in order to start", "file", n.dir.Spare())
+	}
+}
+
+// keepSpare creates the spare file if it is missing, and if the disk has room for it.
+func (n *Node) keepSpare() {
+	files, disk := n.cfg.system.fs, *n.space.last.Load()
+	size := disk.MinReserve()
+	disk.Available -= min(disk.Available, size)
+	if _, err := files.Stat(n.dir.Spare()); size == 0 || disk.IsLowOnSpace() || !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	f, err := files.Create(n.dir.Spare(), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return // the probe of the disk reports it
+	}
+	if err := cmp.Or(f.Preallocate(0, int64(size)), f.Close()); err != nil {
+		n.cfg.Logger.Warn("cannot allocate the spare file: the store won't start on a full disk", "err", err)
+	}
 }
 
 // diskSpaceGuard receives snapshots only while there is disk space for them.
 type diskSpaceGuard struct {
 	transport.Handler
-	checkSpace func() error
+	checkSpace func(bytes int) error
 }
 
 // ReceiveSnapshot implements transport.Handler. The sender gets the error and tries again later.
 func (g diskSpaceGuard) ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 	return g.Handler.ReceiveSnapshot(ctx, from, func() (snapshot.Chunk, error) {
-		if err := g.checkSpace(); err != nil {
+		chunk, err := next()
+		if err != nil {
 			return nil, err
 		}
-		return next()
+		return chunk, g.checkSpace(len(chunk))
 	})
 }

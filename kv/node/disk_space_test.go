@@ -2,64 +2,68 @@ package node
 
 import (
 	"context"
-	"io"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/raftstore/replica"
-	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/client"
+	"tinykv/kv/region"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
 )
 
-// chunkCounter receives snapshots to their end, and counts the chunks.
-type chunkCounter struct{ chunks int }
-
-func (*chunkCounter) Receive(context.Context, uint64, []replica.Message) {}
-func (*chunkCounter) Unreachable(context.Context, uint64)                {}
-
-func (r *chunkCounter) ReceiveSnapshot(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
-	for {
-		_, err := next()
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		r.chunks++
+// fill leaves the machines less than their reserve, and waits until all stores know it.
+func (s *scene) fill(machines ...*machine) {
+	for _, m := range machines {
+		m.setFree(25)
 	}
+	time.Sleep(heartbeatInterval + 5*time.Second)
 }
 
-func TestSnapshotsLeaveDiskSpaceForTheStore(t *testing.T) {
-	const reservedBytes = 64 << 20
-	for _, c := range []struct {
-		name                string
-		capacity, available uint64 // each chunk takes one byte
-		chunks              int    // how many are received
-		says                string
-	}{
-		{"enough", 1 << 40, reservedBytes + 100, 10, ""},
-		{"not enough for all", 1 << 40, reservedBytes + 5, 6, "make room"},
-		{"a tiny disk", 50 << 20, 6 << 20, 10, ""},
-		{"none", 1 << 40, 0, 0, "has 0 MiB left"},
-		{"unknown", 0, 0, 10, ""},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			sent, counter := uint64(0), &chunkCounter{}
-			guard := diskSpaceGuard{counter, func() error { return checkReserve(c.capacity, c.available-min(c.available, sent)) }}
-			err := guard.ReceiveSnapshot(t.Context(), 1, func() (snapshot.Chunk, error) {
-				if sent == 10 {
-					return nil, io.EOF
-				}
-				sent++
-				return snapshot.Chunk{1}, nil
-			})
-			assert.Equal(t, c.chunks, counter.chunks)
-			if c.says == "" {
-				assert.NoError(t, err)
-			} else {
-				assert.ErrorContains(t, err, c.says)
-			}
-		})
-	}
+func TestFullStoresRefusePutsAndServeReadsAndDeletes(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.commit("old")
+		s.fill(s.machines...)
+		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Minute)
+		defer cancel()
+		const full = "the disk is full"
+		assert.ErrorContains(s.t, s.put("k"), full)
+		assert.ErrorContains(s.t, s.kv.Raw().BatchPut(s.ctx, []client.Pair{{Key: []byte("k")}}), full)
+		_, err := s.kv.Raw().CompareAndSwap(s.ctx, client.Swap{Key: []byte("new")})
+		assert.ErrorContains(s.t, err, full)
+		assert.ErrorContains(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte("new")) }), full)
+
+		assert.Equal(s.t, "old", s.committed())
+		assert.NoError(s.t, s.kv.Run(ctx, func(x *client.Txn) error { return x.Delete([]byte("t")) }))
+		assert.NoError(s.t, s.kv.Raw().Delete(ctx, []byte("k")))
+		assert.NoError(s.t, s.kv.Raw().DeleteRange(ctx, region.Range{}))
+	})
+}
+
+func TestPutsNeedAMajorityWithRoom(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.fill(s.leader)
+		assert.NoError(s.t, s.put("k"), "another store leads")
+		s.fill(s.follower)
+		require.NoError(s.t, s.checkLeadsNothing(s.follower))
+		assert.ErrorContains(s.t, s.put("k"), "the disk is full", "the only store with room leads")
+		s.leader.setFree(500)
+		s.await(noticeLimit, func() error { return s.put("k") })
+	})
+}
+
+func TestFullStoreRefusesSnapshots(t *testing.T) {
+	inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
+		s.follower.setFree(25)
+		s.follower.takeDown(5*time.Second, (*process).kill)
+		for range 200 {
+			require.NoError(s.t, s.put("k"))
+		}
+		time.Sleep(noticeLimit)
+		s.awaitProblem(cluster.PendingPeer, s.follower)
+		s.follower.setFree(500)
+		s.awaitHealth()
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/server"
 	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 const (
@@ -29,6 +31,10 @@ const (
 	probeInterval = 5 * time.Second
 	// stuckAfter is how long an operation of the disk may take. A flush on a busy disk takes a few seconds.
 	stuckAfter = 10 * time.Second
+	// A disk is slow when slowProbes probes in a row have found a sync that took slowSync, and it stays
+	// slow until as many have found none. A spinning disk takes about 10 ms.
+	slowSync   = 200 * time.Millisecond
+	slowProbes = 3
 	// eventMemory is how long an event, such as a refused connection, counts as a problem.
 	eventMemory = 15 * time.Second
 )
@@ -49,9 +55,22 @@ type selfHealth struct {
 
 // diskProbe is the result of the last probe of the disk.
 type diskProbe struct {
-	begun                     time.Time // when the running probe began; zero if none runs
-	err                       error
-	capacity, available, used uint64 // bytes
+	begun time.Time // when the running probe began; zero if none runs
+	err   error
+
+	slowSync  time.Duration // the last slow sync; 0 while the disk counts as fast
+	disagreed int           // how many probes in a row have contradicted slowSync
+}
+
+// noteSync records how long a sync took.
+func (p *diskProbe) noteSync(took time.Duration) {
+	if took < slowSync {
+		took = 0
+	}
+	p.disagreed++
+	if (took == 0) == (p.slowSync == 0) || p.disagreed == slowProbes {
+		p.slowSync, p.disagreed = took, 0
+	}
 }
 
 // addCheck adds a check that runs every second. Its problems appear in the view of health, the log and the metrics.
@@ -76,15 +95,22 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
 	n.addCheck(n.checkDamage)
 	n.addCheck(func() *client.Problem { return checkRetired(s.Views()) })
-	n.addCheck(whileCounting(n.limit.Refused, client.Problem{Kind: "too-many-connections",
+	n.addCheck(whileCounting(n.limit.Refused, client.Problem{Kind: cluster.TooManyConnections,
 		What: "it refuses connections, to keep file descriptors for its files", Remedy: "close connections, or raise the limit (ulimit -n)"}))
-	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: "overloaded",
+	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: cluster.Overloaded,
 		What: "it refuses requests: too many are in progress, or their responses are too large", Remedy: "clients retry; add stores if it lasts"}))
 	n.addCheck(n.self.certificate.Load)
-	n.measureDisk() // for the first heartbeat
+	n.measureData() // for the first heartbeat
+	n.measureSpace()
+	n.keepSpare()
+	n.goUntilClosed(func(ctx context.Context) {
+		for every(ctx, checkInterval) {
+			n.measureSpace() // not in a check or a heartbeat: they must go on while the disk hangs
+		}
+	})
 	n.goUntilClosed(func(ctx context.Context) {
 		for every(ctx, probeInterval) {
-			n.probeDisk()
+			n.probeDisk(s)
 			n.probeCertificate()
 		}
 	})
@@ -125,32 +151,37 @@ func whileCounting(count func() uint64, p client.Problem) check {
 }
 
 // probeDisk writes and syncs a file, because an idle store would not notice that its disk hangs. TiKV does the same.
-func (n *Node) probeDisk() {
-	n.self.update(func(h *selfHealth) { h.disk.begun = time.Now() })
+func (n *Node) probeDisk(s storage) {
+	begun := time.Now()
+	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
 	f, err := n.cfg.system.fs.OpenReadWrite(n.dir.Probe(), vfs.WriteCategoryUnspecified)
 	if err == nil {
 		_, err = f.WriteAt([]byte("The store writes this file to see whether the disk works.\n"), 0)
 		err = cmp.Or(err, f.SyncData(), f.Close())
 	}
-	n.measureDisk()
-	n.self.update(func(h *selfHealth) { h.disk.begun, h.disk.err = time.Time{}, err })
+	took := max(time.Since(begun), s.TakeSyncTime())
+	n.measureData()
+	n.keepSpare()
+	n.self.update(func(h *selfHealth) {
+		h.disk.begun, h.disk.err = time.Time{}, err
+		h.disk.noteSync(took)
+	})
 }
 
-// measureDisk records the space of the disk. Heartbeats don't ask the engine for it: they must go on while the disk hangs.
-func (n *Node) measureDisk() {
-	capacity, available := n.cfg.system.diskSpace(n.dir.Engine())
+// measureData records how much of the disk the data takes.
+func (n *Node) measureData() {
 	used := uint64(0)
 	for _, cf := range engine.CFs {
 		size, _ := n.registration.data.ApproximateSize(cf, nil, nil) // 0 for damaged files, which have their own check
 		used += size
 	}
-	n.self.update(func(h *selfHealth) { h.disk.capacity, h.disk.available, h.disk.used = capacity, available, used })
+	n.space.used.Store(used)
 }
 
 func (n *Node) probeCertificate() {
 	var problem *client.Problem
 	if what, remedy, critical := n.cfg.TLS.Check(); what != "" {
-		problem = &client.Problem{Kind: "certificate", Critical: critical, What: what, Remedy: remedy}
+		problem = &client.Problem{Kind: cluster.Certificate, Critical: critical, What: what, Remedy: remedy}
 	}
 	n.self.certificate.Store(problem)
 }
@@ -163,11 +194,16 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 	}
 	switch {
 	case waited >= stuckAfter:
-		return &client.Problem{Kind: client.StuckDisk, Critical: true, What: fmt.Sprintf("it has waited %v for its disk", waited.Round(time.Second)),
+		return &client.Problem{Kind: cluster.StuckDisk, Critical: true, What: fmt.Sprintf("it has waited %v for its disk", waited.Round(time.Second)),
 			Remedy: "repair the disk; until then other stores lead its regions"}
 	case disk.err != nil:
-		return &client.Problem{Kind: "disk-error", Critical: true, What: fmt.Sprint("it can't write a file: ", disk.err),
+		return &client.Problem{Kind: cluster.DiskError, Critical: true, What: fmt.Sprint("it can't write a file: ", disk.err),
 			Remedy: "make room on the disk, raise the limit of open files (ulimit -n), or repair the disk"}
+	case disk.slowSync > 0:
+		return &client.Problem{
+			Kind: cluster.SlowDisk, What: fmt.Sprintf("its disk takes %v for a sync", disk.slowSync.Round(time.Millisecond)),
+			Remedy: "repair the disk, or stop other programs that use it; until then stores with better disks lead its regions",
+		}
 	}
 	return nil
 }
@@ -177,11 +213,20 @@ func (n *Node) checkDamage() *client.Problem {
 	if !ok || e.Damage() == nil {
 		return nil
 	}
-	p := &client.Problem{Kind: "damaged-file", Critical: true, What: fmt.Sprintf("a file is damaged (%.200v)", e.Damage()), Remedy: ReplaceAdvice}
+	p := &client.Problem{
+		Kind: cluster.DamagedFile, Critical: true, What: fmt.Sprintf("a file is damaged (%.200v)", e.Damage()),
+		Remedy: strings.Replace(ReplaceAdvice, "drain ID", fmt.Sprint("drain ", n.StoreID()), 1),
+	}
 	if n.cfg.standalone() {
-		p.Remedy = "restore a backup"
+		p.Remedy = "start a store with an empty --data-dir, and load a backup with kv restore"
 	}
 	return p
+}
+
+// hasOtherReplicas implements server.Options.HasOtherReplicas.
+func (n *Node) hasOtherReplicas(regionID uint64) bool {
+	v := n.storage.View(regionID)
+	return v != nil && len(v.Region.Peers)-len(v.Learners) > 1
 }
 
 // maxRetiredReported keeps a heartbeat small. Other retired replicas follow when these are replaced.
@@ -203,7 +248,7 @@ func checkRetired(views []replica.View) *client.Problem {
 		return nil
 	}
 	return &client.Problem{
-		Kind: "retired-peer", Critical: true,
+		Kind: cluster.RetiredPeer, Critical: true,
 		What: fmt.Sprintf("its replica of region %d contradicts the leader, and has retired: %v",
 			retired[0].Region.ID, retired[0].Retired),
 		Remedy: "the scheduler replaces such replicas. A disk has lost a synced write, or a directory is an old copy: " +

@@ -1,4 +1,4 @@
-// The faults of doc/when-something-breaks.md, and what the view of health says about them. Whole nodes run in virtual time.
+// What a cluster does about faults by itself. Whole nodes run in virtual time. remedies_test.go has what people do.
 
 package node
 
@@ -13,9 +13,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,9 +23,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
-	"tinykv/kv/engine"
 	"tinykv/kv/engine/pebble"
 	"tinykv/kv/region"
+	"tinykv/kv/tools/backup"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	"tinykv/scheduler/balance"
 	pd "tinykv/scheduler/client"
@@ -73,15 +71,18 @@ func (s *scene) put(key string) error {
 	return s.kv.Raw().Put(ctx, []byte(key), []byte("v"))
 }
 
-// awaitProblem fails the test unless the view of health soon has a problem of this kind, and on the store of m unless that is nil.
-func (c *virtualCluster) awaitProblem(kind string, m *machine) {
+// awaitProblem returns a problem of this kind, which the view of health must have soon. It is on the store of m, unless that is nil.
+func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found cluster.Problem) {
 	c.t.Helper()
 	c.await(noticeLimit, func() error {
-		if !slices.ContainsFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == kind && (m == nil || p.Store == m.id()) }) {
-			return fmt.Errorf("no problem %q", kind)
+		for _, found = range c.health() {
+			if found.Kind == kind && (m == nil || found.Store == m.id()) {
+				return nil
+			}
 		}
-		return nil
+		return fmt.Errorf("no problem %q", kind)
 	})
+	return found
 }
 
 func (m *machine) setFree(mib uint64) {
@@ -167,161 +168,10 @@ func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
 
 func (s *scene) addStore() *machine { return s.addMachine(len(s.machines)+1, s.leader.cfg) }
 
-// replace does what the remedy for a broken store says.
-func (s *scene) replace(m *machine) {
-	require.NoError(s.t, s.currentScheduler().DrainStore(m.id()))
-	m.takeDown(time.Hour, (*process).kill)
-	s.addStore()
-	s.machines = slices.DeleteFunc(s.machines, func(o *machine) bool { return o == m })
-}
-
 func (s *scene) restartScheduler(now func() time.Time) {
 	s.stopScheduler()
 	s.schedulerOptions.Now = now
 	s.startScheduler()
-}
-
-func TestViewOfHealthNamesEachFault(t *testing.T) {
-	type repair = func() // nil: the fault ends by itself
-	for _, c := range []struct {
-		fault, kind string
-		inject      func(s *scene) (*machine, repair) // returns the machine that the problem must name, or nil
-	}{
-		{"too many requests", "overloaded", func(s *scene) (*machine, repair) {
-			require.NoError(s.t, s.leader.store().failPoints.Enable(beforeRead, "sleep(1000)"))
-			var calls sync.WaitGroup
-			for range 5 {
-				kv, _ := s.connect("10.0.2.2", client.Options{Batch: true})
-				for range 850 {
-					calls.Go(func() { _, _, _ = kv.Raw().Get(s.ctx, []byte("k")) })
-				}
-			}
-			return s.leader, func() { s.leader.store().failPoints.Clear(); calls.Wait() }
-		}},
-		{"no file descriptors", "disk-error", func(s *scene) (*machine, repair) {
-			s.follower.failWrites("PROBE", syscall.EMFILE)
-			return s.follower, nil
-		}},
-		{"a disk fills", "low-space", func(s *scene) (*machine, repair) {
-			s.follower.setFree(100)
-			return s.follower, func() { s.follower.setFree(500) }
-		}},
-		{"a disk is nearly full", "out-of-space", func(s *scene) (*machine, repair) {
-			s.follower.setFree(25)
-			return s.follower, func() { s.follower.setFree(500) }
-		}},
-		{"a disk is full or fails", "disconnected", func(s *scene) (*machine, repair) {
-			s.follower.failWrites("*.raftlog", errDisk)
-			require.NoError(s.t, s.put("k"))
-			return s.follower, nil
-		}},
-		{"the disk of an idle store hangs", "stuck-disk", func(s *scene) (*machine, repair) {
-			s.follower.freeze(faultTime)
-			return s.follower, nil
-		}},
-		{"one write hangs", "stuck-disk", func(s *scene) (*machine, repair) {
-			s.follower.pause("before-write-data", faultTime)
-			require.NoError(s.t, s.put("k"))
-			return s.follower, nil
-		}},
-		{"a file of the engine is damaged", "damaged-file", func(s *scene) (*machine, repair) {
-			value := append(make([]byte, 300), "Q7#x"...)
-			_, _ = rand.NewChaCha8([32]byte{}).Read(value[:300]) // it gets a blob file, without compression
-			require.NoError(s.t, errors.Join(s.kv.Raw().Put(s.ctx, []byte("k"), value), s.leader.store().registration.data.Write(&engine.Batch{}, engine.Synced)))
-			s.leader.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/engine", "Q7#x") })
-			_, err := s.awaitStart(s.leader).replicas() // only a read finds it
-			require.ErrorIs(s.t, err, engine.ErrCorrupt)
-			return s.leader, func() { s.replace(s.leader) }
-		}},
-		{"the log is damaged", "disconnected", func(s *scene) (*machine, repair) {
-			require.NoError(s.t, s.put("last"))
-			s.awaitConvergence()
-			s.follower.restartWith(func(disk *vfs.MemFS) { flipBit(s.t, disk, "/data/raft", "last") })
-			return s.follower, func() { s.replace(s.follower) }
-		}},
-		{"a store has lost its data", "disconnected", func(s *scene) (*machine, repair) {
-			s.follower.restartWith(func(disk *vfs.MemFS) {
-				dir, err := disk.OpenDir("/data")
-				require.NoError(s.t, err)
-				require.NoError(s.t, errors.Join(disk.RemoveAll("/data/engine"), dir.Sync(), dir.Close()))
-			})
-			return s.follower, func() { s.replace(s.follower) }
-		}},
-		{"a store is killed", "disconnected", func(s *scene) (*machine, repair) {
-			s.leader.takeDown(faultTime, (*process).kill)
-			return s.leader, nil
-		}},
-		{"a store is drained, and no other has room", "offline-peer", func(s *scene) (*machine, repair) {
-			require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
-			return s.follower, func() { require.NoError(s.t, s.currentScheduler().UndrainStore(s.follower.id())) }
-		}},
-		{"two stores of three are killed", "no-majority", func(s *scene) (*machine, repair) {
-			s.follower.takeDown(faultTime, (*process).kill)
-			s.other.takeDown(faultTime, (*process).kill)
-			return nil, nil
-		}},
-		{"all machines lose power", "no-majority", func(s *scene) (*machine, repair) {
-			for _, m := range s.machines {
-				m.takeDown(faultTime, (*process).losePower)
-			}
-			return nil, nil
-		}},
-		{"a leader is cut off", "down-peer", func(s *scene) (*machine, repair) {
-			s.leader.cutOff(faultTime, s.follower, s.other)
-			return s.leader, nil
-		}},
-		{"one direction of one link fails", "down-peer", func(s *scene) (*machine, repair) {
-			s.network.cut(s.follower.ip, s.leader.ip, faultTime)
-			return s.follower, nil
-		}},
-		{"no store reaches another", "no-leader", func(s *scene) (*machine, repair) {
-			s.leader.cutOff(faultTime, s.follower, s.other)
-			s.follower.cutOff(faultTime, s.other)
-			return nil, nil
-		}},
-		{"a store doesn't reach the scheduler", "disconnected", func(s *scene) (*machine, repair) {
-			s.network.cut(s.follower.ip, schedulerIP, faultTime)
-			return s.follower, nil
-		}},
-		{"a replica can't be added", "slow-operator", func(s *scene) (*machine, repair) {
-			s.leader.pause("before-stream", faultTime)
-			s.moveTo(s.follower, s.awaitStart(s.addStore()))
-			return nil, nil
-		}},
-		{"a clock jumps ahead", "clock-offset", func(s *scene) (*machine, repair) { return nil, s.jump(time.Hour) }},
-		{"a clock jumps back", "clock-offset", func(s *scene) (*machine, repair) { return nil, s.jump(-time.Hour) }},
-		{"the scheduler stops", "no-scheduler", func(s *scene) (*machine, repair) {
-			s.stopScheduler()
-			return s.leader, s.startScheduler
-		}},
-		{"the scheduler loses its data", "no-region", func(s *scene) (*machine, repair) {
-			s.loseSchedulerRecords()
-			s.startScheduler()
-			return nil, nil
-		}},
-	} {
-		t.Run(c.fault, func(t *testing.T) {
-			if c.kind == "overloaded" {
-				skipIfShort(t)
-			}
-			log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
-				start := time.Now()
-				m, repair := c.inject(s)
-				s.awaitProblem(c.kind, m)
-				t.Logf("named after %v:\n%v", time.Since(start), s.health())
-				time.Sleep(2 * time.Second) // for the log
-				if repair != nil {
-					repair()
-				} else {
-					time.Sleep(time.Until(start.Add(faultTime)))
-				}
-				s.awaitHealth()
-			})
-			if c.kind != "no-scheduler" && c.kind != "no-region" { // the first has its own line, and the second ends at once
-				assert.Contains(t, log, "msg=problem process=scheduler kind="+c.kind)
-			}
-		})
-	}
 }
 
 // jump moves the scheduler's clock, and returns a function that sets it right.
@@ -436,7 +286,7 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 		s.awaitStores(noticeLimit, s.leader, s.other, m)
 		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
 		m.restartWith(func(*vfs.MemFS) { m.disk = empty })
-		s.awaitProblem("down-peer", m)
+		s.awaitProblem(cluster.DownPeer, m)
 		s.awaitHealth()
 	})
 }
@@ -458,7 +308,7 @@ func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 		spare := s.addStore()
 		spare.setFree(200) // on a large disk
 		s.leader.setFree(100)
-		s.awaitProblem("low-space", s.leader)
+		s.awaitProblem(cluster.LowSpace, s.leader)
 		s.awaitStores(0, s.leader, s.follower, s.other)
 		s.leader.setFree(25)
 		s.awaitStores(noticeLimit, spare, s.follower, s.other)
@@ -496,6 +346,75 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
+	skipIfShort(t)
+	for _, sync := range []time.Duration{400 * time.Millisecond, 3 * time.Second} {
+		inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+			s.splitAt("a", "b", "c", "d", "e")
+			repair := s.leader.slowDown(sync)
+			s.awaitProblem(cluster.SlowDisk, s.leader)
+			s.await(noticeLimit, func() error { return s.checkLeadsNothing(s.leader) })
+			for range 150 {
+				time.Sleep(time.Second)
+				require.NoError(s.t, s.checkLeadsNothing(s.leader))
+			}
+			repair()
+			time.Sleep(2 * time.Minute)
+			assert.Error(s.t, s.checkLeadsNothing(s.leader), "after the disk has recovered")
+		})
+	}
+}
+
+func TestOneSlowSyncIsNoProblem(t *testing.T) {
+	var p diskProbe
+	for i := range 30 {
+		p.noteSync([]time.Duration{time.Second, time.Second, time.Millisecond}[i%3])
+		require.Zero(t, p.slowSync)
+	}
+}
+
+func TestClientsDoNotNoticeADamagedFileOfTheLeader(t *testing.T) {
+	for name, read := range map[string]func(s *scene) error{
+		"get": func(s *scene) error {
+			_, _, err := s.kv.Raw().Get(s.ctx, []byte("k"))
+			return err
+		},
+		"backup": func(s *scene) error {
+			_, err := backup.Job{Client: s.kv, Dir: s.t.TempDir(), Out: io.Discard}.Backup(s.ctx)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+				s.damage(s.leader)
+				assert.NoError(s.t, read(s))
+				assert.True(s.t, s.health().Has(cluster.DamagedFile))
+			})
+		})
+	}
+}
+
+func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.damage(s.leader) // no read has found it yet
+		spare := s.awaitStart(s.addStore())
+		require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
+		s.awaitStores(noticeLimit, s.leader, s.other, spare)
+	})
+}
+
+func TestBadDiskRanksBelowAllOtherStores(t *testing.T) {
+	skipIfShort(t)
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.damage(s.leader)
+		for _, m := range s.machines {
+			m.setFree(25)
+		}
+		_, _, err := s.kv.Raw().Get(s.ctx, []byte("k"))
+		assert.NoError(s.t, err, "a full disk can still be read")
+	})
 }
 
 func (s *scene) splitAt(keys ...string) {

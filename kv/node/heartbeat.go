@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // heartbeatInterval is the time between two heartbeats of the store, and of a region that hasn't changed.
@@ -41,8 +42,8 @@ type regionHeartbeat struct {
 	sent    time.Time
 }
 
-// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its problems or the number of its peers change,
-// until ctx ends. It never waits for the disk. It returns an error if the store was removed from the cluster.
+// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its problems, its free space or the number
+// of its peers change, until ctx ends. It never waits for the disk. It returns an error if the store was removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	var (
 		m        = n.registration
@@ -63,12 +64,15 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		}
 		last, sent, failures = stats, time.Now(), m.failures.Load()
 		health, err := m.sendStore(ctx, stats)
+		if err == nil {
+			health = n.noteFullStores(health)
+		}
 		if errors.Is(err, client.ErrTombstone) {
 			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
 		}
 		if err != nil && ctx.Err() == nil {
 			m.failures.Add(1)
-			health = client.Health{{Kind: "no-scheduler", Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
+			health = client.Health{{Kind: cluster.NoScheduler, Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
 				Remedy: "start the schedulers, or check the network; the store goes on serving clients that know it"}}
 			if lastErr == nil || errors.Is(err, client.ErrOtherCluster) && !errors.Is(lastErr, client.ErrOtherCluster) {
 				m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", m.adviseRecovery(err))
@@ -76,7 +80,7 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		}
 		lastErr = err
 		n.self.update(func(h *selfHealth) { h.scheduler = health })
-		if health.Has(client.Recovering) {
+		if health.Has(cluster.Recovering) {
 			search.start(ctx, m, s)
 		} else if err == nil && stats.HighestMillis == 0 {
 			_, _ = m.timestamp(ctx) // for highestMillis: clients may get timestamps that no store ever sees
@@ -88,25 +92,29 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 // hasNews reports whether the scheduler should get stats before the next regular heartbeat.
 func hasNews(stats, last *client.StoreStats) bool {
 	return stats.RegionCount != last.RegionCount || stats.HighestMillis != 0 ||
+		max(stats.Available, last.Available)-min(stats.Available, last.Available) >= newsBytes ||
+		stats.IsOutOfSpace() != last.IsOutOfSpace() ||
 		!slices.Equal(stats.Retired, last.Retired) ||
 		!slices.EqualFunc(stats.Problems, last.Problems, client.Problem.Continues)
 }
 
 func (n *Node) storeStats(s storage) client.StoreStats {
-	problems, disk := n.self.read()
+	problems, _ := n.self.read()
+	disk := n.space.last.Load()
 	views := s.Views()
 	var retired []uint64
 	for _, v := range retiredReplicas(views) {
 		retired = append(retired, v.Peer.ID)
 	}
-	return client.StoreStats{
-		StoreID: n.StoreID(), RegionCount: uint32(len(views)), Capacity: disk.capacity, Available: disk.available, UsedSize: disk.used,
-		Busy: problems.Has(client.StuckDisk),
+	stats := client.StoreStats{
+		StoreID: n.StoreID(), RegionCount: uint32(len(views)), Capacity: disk.Capacity, Available: disk.Available, UsedSize: disk.UsedSize,
 		StoreReport: client.StoreReport{
 			Problems: problems, ClockMillis: time.Now().UnixMilli(), MaxRegionBytes: n.cfg.RegionMaxSize, MaxRegionKeys: n.cfg.RegionMaxKeys,
 			Retired: retired, HighestID: max(n.StoreID(), highestID(views)),
 		},
 	}
+	stats.Busy = stats.DiskTrouble() == cluster.DiskFails
+	return stats
 }
 
 // sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.

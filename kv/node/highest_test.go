@@ -12,6 +12,7 @@ import (
 
 	"tinykv/kv/client"
 	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
 )
 
 func (s *scene) commit(value string) {
@@ -76,7 +77,7 @@ func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 		defer cancel()
 		_, err := s.kv.Scheduler().Timestamp(ctx)
 		assert.Error(s.t, err)
-		s.awaitProblem("recovering", nil)
+		s.awaitProblem(cluster.Recovering, nil)
 		time.Sleep(30 * time.Second)
 		s.commit("new")
 	})
@@ -97,7 +98,7 @@ func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T
 		require.NoError(s.t, err)
 		assert.InDelta(s.t, 99_000, after.Physical-before.Physical, 100)
 		assert.Contains(s.t, s.health().String(), "timestamps are 48h0m0s ahead")
-		assert.True(s.t, s.health().Has("disconnected"), "the scheduler still notices a dead store")
-		assert.False(s.t, s.health().Has("clock-offset"))
+		assert.True(s.t, s.health().Has(cluster.Disconnected), "the scheduler still notices a dead store")
+		assert.False(s.t, s.health().Has(cluster.ClockOffset))
 	})
 }

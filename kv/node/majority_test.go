@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -160,5 +161,22 @@ func TestStoppedStoresResumeAfterTheSchedulerHasLostItsRecords(t *testing.T) {
 		r.Transport = network
 		require.NoError(s.t, r.RemoveFailedStores(s.ctx, failed))
 		s.commit("new")
+	})
+}
+
+func TestSurvivorWhoseStatusPortIsClosedIsNotCalledFailed(t *testing.T) {
+	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
+		s.other.takeDown(forGood, (*process).kill)
+		kv, network := s.connectAdministrator()
+		firewall := roundTripper(func(req *http.Request) (*http.Response, error) {
+			if req.URL.Hostname() == s.leader.ip {
+				return nil, syscall.ECONNREFUSED
+			}
+			return network.RoundTrip(req)
+		})
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: firewall, Out: new(bytes.Buffer)}
+		err := r.RemoveFailedStores(s.ctx, []uint64{s.other.id()})
+		require.ErrorContains(s.t, err, "open that port")
+		assert.NotContains(s.t, err.Error(), "add it to the failed stores")
 	})
 }

@@ -28,6 +28,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/kv/server"
+	"tinykv/kv/sys/atomicfile"
 	"tinykv/kv/sys/listener"
 	"tinykv/kv/txn/deadlock"
 	"tinykv/kv/txn/lockwait"
@@ -56,6 +57,7 @@ type Node struct {
 	registration *registration
 	storage      storage
 	self         selfHealth
+	space        diskSpace
 	err          chan error
 
 	closing sync.Once
@@ -92,6 +94,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.openDirectory(); err != nil {
 		return err
 	}
+	n.releaseSpare()
 	var s storage
 	if n.cfg.standalone() {
 		s, err = n.openStandalone(ctx, ports.scheduler)
@@ -120,10 +123,14 @@ type storage interface {
 	Contexts() []*kvrpcpb.Context
 	// Views returns what the store knows of its peers.
 	Views() []replica.View
+	// View returns what the store knows of its peer of one region, or nil.
+	View(regionID uint64) *replica.View
 	// Changed returns a channel that is closed when a leader, an epoch or the list of regions changes.
 	Changed() <-chan struct{}
 	// DiskWait returns for how long the store's oldest write or sync has been running.
 	DiskWait() time.Duration
+	// TakeSyncTime returns how long the last sync of its log took; 0 if none ended since the last call.
+	TakeSyncTime() time.Duration
 	// regionSize returns the approximate size of a region that the store leads.
 	regionSize(r region.Region) (regionSize, error)
 	// regionFlow returns how much clients read and write in a region that the store leads.
@@ -216,6 +223,9 @@ func (n *Node) listen() (p ports, err error) {
 		return p, err
 	}
 	n.schedulers = n.cfg.Schedulers
+	if err := checkReachable(n.addr, n.schedulers); err != nil {
+		return p, err
+	}
 	if n.cfg.standalone() {
 		n.schedulers = make([]string, 1)
 		p.scheduler, n.schedulers[0], err = n.listenOn("scheduler-addr", n.cfg.SchedulerAddr)
@@ -234,18 +244,32 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 	}
 	lis = n.limit.Wrap(lis)
 	n.onClose(func(context.Context) error { lis.Close(); return nil })
-	host, _, _ := net.SplitHostPort(addr)
-	if n.cfg.AdvertiseHost != "" {
-		host = n.cfg.AdvertiseHost
+	advertised, err := listener.Advertised(flag, addr, n.cfg.AdvertiseHost, lis.Addr())
+	if err != nil {
+		return nil, "", err
 	}
-	_, port, _ := net.SplitHostPort(lis.Addr().String())
-	return lis, net.JoinHostPort(host, port), nil
+	if n.addr != "" && listener.IsLoopback(advertised) != listener.IsLoopback(n.addr) {
+		return nil, "", fmt.Errorf("other machines can reach only one of --addr %s and --%s %s: use the same host", n.cfg.Addr, flag, addr)
+	}
+	host, _, _ := net.SplitHostPort(advertised)
+	return lis, advertised, n.cfg.TLS.CheckHost(host)
+}
+
+// checkReachable returns an error if a store has a loopback address, although its cluster has other
+// machines. They would dial themselves.
+func checkReachable(store string, schedulers []string) error {
+	remote := slices.IndexFunc(schedulers, func(addr string) bool { return !listener.IsLoopback(addr) })
+	if remote >= 0 && listener.IsLoopback(store) {
+		return fmt.Errorf("the scheduler is at %s, and other machines can't reach this store at %s: set --addr to an address of this machine",
+			schedulers[remote], store)
+	}
+	return nil
 }
 
 // openDirectory opens the data directory. If Start fails before the scheduler knows the store, a new directory is removed.
 func (n *Node) openDirectory() error {
 	files, path := n.cfg.system.fs, n.cfg.DataDir
-	entries, missing := files.List(path)
+	entries, missing := atomicfile.List(files, path)
 	tuning, _ := n.cfg.tuning() // check has accepted it
 	dir, err := datadir.Open(files, path, datadir.Wanted{
 		Replicated: !n.cfg.standalone(), Engine: n.cfg.Engine, LogInEngine: tuning.logInEngine,
@@ -270,7 +294,7 @@ func (n *Node) openDirectory() error {
 }
 
 func removeContents(files vfs.FS, dir string) error {
-	entries, err := files.List(dir)
+	entries, err := atomicfile.List(files, dir)
 	for _, name := range entries {
 		err = errors.Join(err, files.RemoveAll(filepath.Join(dir, name)))
 	}
@@ -322,7 +346,8 @@ func (n *Node) serve(s storage, p ports) {
 	options := server.Options{
 		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.registration.timestamp, ExpectedTimestamp: n.registration.expectedTimestamp,
 		RawOnly:   n.registration.api == client.RawAPI,
-		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return checkReserve(n.cfg.system.diskSpace(n.cfg.DataDir)) },
+		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return n.checkSpace(measureBytes) },
+		CheckPut: n.checkPut, HasOtherReplicas: n.hasOtherReplicas,
 		StoreID: n.registration.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
 	}
 	if !n.cfg.standalone() {

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,8 +87,12 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 // join makes the store a member. It reports whether this store created the cluster and the first region has not changed since. If
 // so, the store must have that region, and creates it if a crash prevented that earlier.
 func (m *registration) join(ctx context.Context) (created bool, err error) {
-	clusterID, err := m.awaitScheduler(ctx)
+	members, err := m.awaitScheduler(ctx)
 	if err != nil {
+		return false, err
+	}
+	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://") // it may differ from the address that this store has dialed
+	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, registrationLimit)
@@ -103,7 +108,7 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if err := m.dir.Join(datadir.IDs{ClusterID: clusterID, StoreID: storeID}); err != nil {
+		if err := m.dir.Join(datadir.IDs{ClusterID: members.ClusterID, StoreID: storeID}); err != nil {
 			return false, err
 		}
 	}
@@ -133,23 +138,23 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	return nil
 }
 
-// awaitScheduler waits until the scheduler answers, and returns the id of its cluster. It is an error if the store belongs to
+// awaitScheduler waits until the scheduler answers, and returns its members. It is an error if the store belongs to
 // another cluster.
-func (m *registration) awaitScheduler(ctx context.Context) (clusterID uint64, err error) {
+func (m *registration) awaitScheduler(ctx context.Context) (client.Members, error) {
 	var logged time.Time
 	for {
 		attempt, cancel := context.WithTimeout(ctx, callLimit)
 		members, err := m.scheduler.Members(attempt)
 		cancel()
 		if err == nil || errors.Is(err, client.ErrOtherCluster) {
-			return members.ClusterID, m.adviseRecovery(err)
+			return members, m.adviseRecovery(err)
 		}
 		if time.Since(logged) >= waitingInterval {
 			logged = time.Now()
 			m.log.Info("waiting for the scheduler", "err", err)
 		}
 		if !every(ctx, schedulerPause) {
-			return 0, err
+			return members, err
 		}
 	}
 }
@@ -172,7 +177,7 @@ func (m *registration) checkCluster(ctx context.Context) error {
 	for _, s := range stores {
 		if s.Store.Version == standaloneKind {
 			return fmt.Errorf("the scheduler belongs to the standalone store at %s, which has no replicas: start a scheduler for the "+
-				"cluster (go run ./scheduler)", s.Store.Address)
+				"cluster (kv scheduler)", s.Store.Address)
 		}
 	}
 	return err

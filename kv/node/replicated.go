@@ -24,13 +24,14 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/region"
+	"tinykv/kv/sys/atomicfile"
 	"tinykv/kv/sys/failpoint"
 )
 
 // ReplaceAdvice says what to do about a store that has lost data. It must not start again under its id, empty or with an old
 // copy: it would have forgotten its votes, and entries that it has acknowledged.
 const ReplaceAdvice = "the other replicas have its data: drain this store (kv shell drain ID), and start a " +
-	"new store with an empty --data-dir; see doc/serve.md"
+	"new store with an empty --data-dir; see doc/when-something-breaks.md"
 
 // hibernateTicks is how many ticks without a request pass before a region hibernates: about three election timeouts.
 const hibernateTicks = 30
@@ -80,6 +81,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err := n.awaitRecovery(ctx, opened, p); err != nil {
 		return nil, err
 	}
+	n.measureSpace() // before the first snapshot can arrive
 	s := &replicatedStore{registration: n.registration}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
@@ -99,7 +101,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 			s.transport = transport.New(transport.Options{
 				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.registration, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
 				Removed: n.registration.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
-			}, diskSpaceGuard{r, func() error { return checkReserve(n.cfg.system.diskSpace(n.dir.Snapshots())) }})
+			}, diskSpaceGuard{r, n.checkSpace})
 			return s.transport
 		},
 	})
@@ -149,7 +151,7 @@ func (n *Node) checkDataPresent() error {
 		return nil
 	}
 	for _, part := range []string{n.dir.Raft(), n.dir.Engine()} {
-		if files, err := n.cfg.system.fs.List(part); err != nil || len(files) == 0 {
+		if files, err := atomicfile.List(n.cfg.system.fs, part); err != nil || len(files) == 0 {
 			return fmt.Errorf("the store has lost its data: %s is empty; %s", part, ReplaceAdvice)
 		}
 	}

@@ -53,7 +53,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 	}
 	if !created {
 		return nil, errors.New("another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
-			"(go run ./scheduler), and this store with another --data-dir")
+			"(kv scheduler), and this store with another --data-dir")
 	}
 	first := n.registration.firstRegion()
 	metrics := newWriteMetrics()
@@ -103,8 +103,14 @@ func (*standaloneStore) execute(context.Context, client.Order) error { return ni
 // Views implements storage: there is one region, and it never changes.
 func (s *standaloneStore) Views() []replica.View { return []replica.View{s.view} }
 
+// View implements storage.
+func (s *standaloneStore) View(uint64) *replica.View { return &s.view }
+
 // DiskWait implements storage. Only the probe watches the disk of a standalone store.
 func (*standaloneStore) DiskWait() time.Duration { return 0 }
+
+// TakeSyncTime implements storage.
+func (*standaloneStore) TakeSyncTime() time.Duration { return 0 }
 
 // Changed implements storage.
 func (*standaloneStore) Changed() <-chan struct{} { return nil }

@@ -437,7 +437,7 @@ func (c *virtualCluster) awaitHealth() {
 
 // curable returns the view of health without the warning that timestamps are ahead: they never go back.
 func (c *virtualCluster) curable() cluster.Health {
-	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == "timestamps-ahead" })
+	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == cluster.TimestampsAhead })
 }
 
 // regions returns the regions that the scheduler knows, in the order of their keys.

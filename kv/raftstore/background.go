@@ -66,7 +66,7 @@ func (s *RaftStore) syncLog() error {
 	if err := s.between(beforeSyncLog, s.opts.SyncLog, afterSyncLog); err != nil {
 		return fmt.Errorf("sync the raft log: %w", err)
 	}
-	s.metrics.wroteLog(engine.Synced, time.Since(begun))
+	s.wroteLog(engine.Synced, time.Since(begun))
 	return nil
 }
 

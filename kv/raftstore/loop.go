@@ -168,7 +168,7 @@ func (l *loop) writeLog(e store.WriteLog) error {
 	if err := l.between(beforeWriteLog, write, afterWriteLog); err != nil {
 		return fmt.Errorf("write the raft log: %w", err)
 	}
-	l.metrics.wroteLog(e.Durability, time.Since(begun))
+	l.wroteLog(e.Durability, time.Since(begun))
 	return nil
 }
 

@@ -5,6 +5,8 @@ package raftstore
 import (
 	"sync/atomic"
 	"time"
+
+	"tinykv/kv/engine"
 )
 
 // wait is work that needs the disk. At most one of each kind runs at a time.
@@ -33,3 +35,15 @@ func (s *RaftStore) DiskWait() (longest time.Duration) {
 	}
 	return longest
 }
+
+// wroteLog records the duration of a write to the raft log.
+func (s *RaftStore) wroteLog(d engine.Durability, took time.Duration) {
+	s.metrics.wroteLog(d, took)
+	if d == engine.Synced {
+		s.lastSync.Store(int64(took))
+	}
+}
+
+// TakeSyncTime returns how long the last sync of the raft log took; 0 if there was none since the
+// previous call.
+func (s *RaftStore) TakeSyncTime() time.Duration { return time.Duration(s.lastSync.Swap(0)) }

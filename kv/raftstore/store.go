@@ -122,6 +122,7 @@ type RaftStore struct {
 	background *background
 	checksums  sync.Map               // region id -> its last *checksumJob
 	waits      [numWaits]atomic.Int64 // when each began, on the clock, plus 1; 0: it isn't running
+	lastSync   atomic.Int64           // see TakeSyncTime
 	nextID     atomic.Uint64          // numbers the requests
 	stopped    chan struct{}          // is closed when the loop has ended
 	closing    sync.Once
@@ -196,6 +197,9 @@ func (s *RaftStore) report(e store.Event) { _ = s.queue.add(queued{event: e}) }
 
 // Views returns the newest view of each region, in the order of the region ids. The caller must not change them.
 func (s *RaftStore) Views() []replica.View { return s.views.all() }
+
+// View returns the newest view of one region, or nil. The caller must not change it.
+func (s *RaftStore) View(regionID uint64) *replica.View { return s.views.of(regionID) }
 
 // Changed returns a channel that is closed when the list of regions changes, or a region's leader, epoch, or number of
 // learners, pending peers or down peers.

@@ -102,6 +102,15 @@ type BusyError struct {
 
 func (e *BusyError) Error() string { return "the store is busy: " + e.Reason }
 
+// DiskFullError means that stores have no room for new values. Reads and deletes still work.
+type DiskFullError struct {
+	StoreIDs []uint64
+}
+
+func (e *DiskFullError) Error() string {
+	return fmt.Sprintf("the disk is full on stores %v: make room there, delete data, or add stores", e.StoreIDs)
+}
+
 // StaleCommandError : leadership changed before the command was committed, and it never will be. Retry.
 type StaleCommandError struct{}
 

@@ -67,6 +67,7 @@ func regionError(err error, req any) *errorpb.Error {
 		peer         *region.PeerNotMatchError
 		key          *region.KeyNotInRegionError
 		busy         *region.BusyError
+		full         *region.DiskFullError
 		stale        *region.StaleCommandError
 	)
 	switch {
@@ -90,6 +91,8 @@ func regionError(err error, req any) *errorpb.Error {
 		}
 	case errors.As(err, &busy):
 		e.ServerIsBusy = &errorpb.ServerIsBusy{Reason: busy.Reason, BackoffMs: uint64(busy.Backoff.Milliseconds())}
+	case errors.As(err, &full):
+		e.DiskFull = &errorpb.DiskFull{StoreId: full.StoreIDs, Reason: e.Message}
 	case errors.As(err, &stale):
 		e.StaleCommand = &errorpb.StaleCommand{}
 	case errors.Is(err, engine.ErrClosed):

@@ -17,6 +17,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raw"
+	"tinykv/kv/region"
 	"tinykv/proto/tikvpb"
 )
 
@@ -37,6 +38,9 @@ func (s *Server) serve(ctx context.Context, method string, req any, h handler) (
 	s.metrics.running.Inc()
 	defer s.metrics.running.Dec()
 	defer s.logPanic(method)
+	if err := s.checkRoom(req); err != nil {
+		return nil, nil, err
+	}
 
 	ctx, held = s.memory.reserve(ctx, req)
 	answer, err := h(ctx)
@@ -50,7 +54,7 @@ func (s *Server) serve(ctx context.Context, method string, req any, h handler) (
 	}
 	if err != nil {
 		held.release()
-		return nil, nil, s.failed(ctx, method, err)
+		return nil, nil, s.failed(ctx, method, req, err)
 	}
 	if size <= smallBytes {
 		held.release()
@@ -60,9 +64,12 @@ func (s *Server) serve(ctx context.Context, method string, req any, h handler) (
 }
 
 // failed returns the error to report for a failed request, and logs it if it is a disk error.
-func (s *Server) failed(ctx context.Context, method string, err error) error {
+func (s *Server) failed(ctx context.Context, method string, req any, err error) error {
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
 		s.log.Error("a request failed because of the disk", "method", method, "err", err)
+	}
+	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil && s.hasOtherReplicas(contextOf(req).GetRegionId()) {
+		return &region.BusyError{Reason: "another replica must take over: " + err.Error()}
 	}
 	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errDeadlineExceeded {
 		return errDeadlineExceeded

@@ -32,6 +32,14 @@ type Options struct {
 	// CheckSpace returns an error if the disk of ImportDir has no room for more temporary files. Without it, there is always room.
 	CheckSpace func() error
 
+	// CheckPut returns a region.DiskFullError if a region has no room for new values. bytes is the
+	// size of the request. Without it, there is always room.
+	CheckPut func(regionID uint64, bytes int) error
+
+	// HasOtherReplicas reports whether another store could serve a region. If so, a request that meets
+	// a damaged file gets server_is_busy, because the leader is about to move. It may be nil.
+	HasOtherReplicas func(regionID uint64) bool
+
 	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
 	Timestamp func(context.Context) (uint64, error)
 	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. The
@@ -72,6 +80,9 @@ type Server struct {
 	importDir  string       // see Options
 	checkSpace func() error // see Options
 
+	checkPut         func(uint64, int) error // see Options
+	hasOtherReplicas func(uint64) bool       // see Options
+
 	stopOnce sync.Once
 	stopping chan struct{} // closed by Stop
 }
@@ -95,6 +106,9 @@ func New(storage Storage, options Options) *Server {
 		checkSpace:  options.CheckSpace,
 		storeID:     options.StoreID,
 		stopping:    make(chan struct{}),
+
+		checkPut:         options.CheckPut,
+		hasOtherReplicas: options.HasOtherReplicas,
 	}
 	if options.NoBriefWaits {
 		s.lockWaits.brief = 0

@@ -118,6 +118,9 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
 	all := b.survey(c, now)
 	for _, r := range all.fullestFirst(b.nextRegions(c)) {
+		if all.waitsForBadDisk(r, b.running[r.Region.ID]) {
+			delete(b.running, r.Region.ID)
+		}
 		if !b.isBusy(r.Region.ID) {
 			started = b.start(started, all, r, b.choose(c, all, r, now), now)
 		}

@@ -20,7 +20,8 @@
 //
 // Each move lowers one number and raises none before it. So while no store or region changes, no sequence of moves leads back to an earlier
 // placement, and the moves come to an end. Leaders are balanced in the same way, by their number, unless an administrator evicts them from a
-// store or grants them to one (leaders.go). Small neighbours move to the same stores and merge (merge.go).
+// store or grants them to one (leaders.go). A store whose disk is in trouble leads nothing while another store can.
+// Small neighbours move to the same stores and merge (merge.go).
 //
 // Invariants:
 //

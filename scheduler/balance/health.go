@@ -14,12 +14,6 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Kinds of problems that other packages look for.
-const (
-	NoMajority = "no-majority"
-	NoLeader   = "no-leader"
-)
-
 const (
 	// maxClockOffset is by how much the clocks of a store and the scheduler may differ. The difference includes the delay of a heartbeat.
 	maxClockOffset = 5 * time.Second
@@ -39,7 +33,7 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 		v.checkRegion(&regions[i])
 	}
 	if !c.CoversAllKeys() {
-		v.add(0, cluster.Problem{Kind: "no-region", Critical: true, What: "the scheduler knows no region for some keys",
+		v.add(0, cluster.Problem{Kind: cluster.NoRegion, Critical: true, What: "the scheduler knows no region for some keys",
 			Remedy: "start all stores: the leaders report their regions"})
 	}
 	return v.found
@@ -80,16 +74,18 @@ func (v *healthView) add(regionID uint64, p cluster.Problem) {
 
 func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	id, stats, empty := s.Store.ID, &s.Stats, s.Load.Replicas == 0
-	add := func(kind string, critical bool, what, remedy string) {
+	add := func(kind cluster.Kind, critical bool, what, remedy string) {
 		v.add(0, cluster.Problem{Kind: kind, Critical: critical, Store: id, What: what, Remedy: remedy})
 	}
 	if s.Store.State == cluster.Tombstone || s.Store.State == cluster.Offline && empty {
 		return // the cluster doesn't need it
 	}
 	if silence := v.silence(s, v.now); silence >= min(disconnectedAfter, v.opts.DownAfter) {
-		kind, remedy := "disconnected", fmt.Sprintf("start it, or look at its log and its network; after %v its replicas move", v.opts.DownAfter)
+		replace := fmt.Sprintf("if its data is lost, run kv shell drain %d and start a new store", id)
+		kind := cluster.Disconnected
+		remedy := fmt.Sprintf("start it, or look at its log and its network; %s; after %v its replicas move", replace, v.opts.DownAfter)
 		if v.all.get(id).lost {
-			kind, remedy = "down", fmt.Sprintf("start it, or remove it when its replicas have moved (remove-store %d)", id)
+			kind, remedy = cluster.Down, fmt.Sprintf("start it; %s; when its replicas have moved, run kv shell remove-store %d", replace, id)
 		}
 		add(kind, !empty, fmt.Sprintf("no heartbeat for %v", silence.Round(time.Second)), remedy)
 		return // its last report is old
@@ -98,33 +94,34 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 		add(p.Kind, p.Critical, p.What, p.Remedy)
 	}
 	switch free := fmt.Sprintf("its disk has %d MiB free, and it needs %d", stats.Available>>20, 2*stats.Reserve()>>20); {
-	case isOutOfSpace(stats):
-		add("out-of-space", true, free, "make room, or it stops; its replicas move to stores that have room")
-	case isLowOnSpace(stats):
-		add("low-space", false, free, "make room, or add a store; it gets no more replicas")
+	case stats.IsOutOfSpace():
+		add(cluster.OutOfSpace, true, free, "make room, delete data, or add a store; "+
+			"it refuses puts, and its leaders and replicas move to stores that have room")
+	case stats.IsLowOnSpace():
+		add(cluster.LowSpace, false, free, "make room, or add a store; it gets no more replicas")
 	}
 	if offset := time.Duration(stats.ClockMillis-s.LastMillis) * time.Millisecond; stats.ClockMillis != 0 && offset.Abs() > maxClockOffset {
-		add("clock-offset", false, fmt.Sprintf("its clock differs from the scheduler's by %v", offset.Round(time.Second)),
+		add(cluster.ClockOffset, false, fmt.Sprintf("its clock differs from the scheduler's by %v", offset.Round(time.Second)),
 			"set both clocks: times to live depend on them")
 	}
 }
 
 func (v *healthView) checkRegion(r *cluster.RegionInfo) {
-	add := func(kind string, critical bool, what, remedy string) {
+	add := func(kind cluster.Kind, critical bool, what, remedy string) {
 		v.add(r.Region.ID, cluster.Problem{Kind: kind, Critical: critical, What: what, Remedy: remedy})
 	}
 	voters := len(r.Region.Peers) - len(r.Learners)
 	switch failing := v.failingVoters(r); {
 	case 2*len(failing) >= voters:
-		add(NoMajority, true, "no majority without store "+strings.Join(failing, ", store "),
-			"start these stores; if they are lost for good, the last resort is kv remove-failed-stores")
+		add(cluster.NoMajority, true, "no majority without store "+strings.Join(failing, ", store "),
+			"start these stores; if they are lost for good, the last resort is kv remove-failed-stores "+strings.Join(failing, ","))
 		return
 	case !v.IsLed(v.c, r, v.now):
-		add(NoLeader, true, fmt.Sprintf("no working leader has reported for %v", disconnectedAfter),
+		add(cluster.NoLeader, true, fmt.Sprintf("no working leader has reported for %v", disconnectedAfter),
 			"a majority of the replicas must reach each other, and their leader must reach the scheduler: check the network")
 		return
 	case r.Reported == 0 && r.Term == 0:
-		add("unreported", false, "no leader has reported to this scheduler yet", "wait for the next heartbeat")
+		add(cluster.Unreported, false, "no leader has reported to this scheduler yet", "wait for the next heartbeat")
 		return
 	}
 	for _, p := range r.Region.Peers {
@@ -136,11 +133,11 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	}
 	switch what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas); {
 	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
-		add("extra-peer", false, what, "the scheduler removes one; after an election or a change by hand it waits a minute")
+		add(cluster.ExtraPeer, false, what, "the scheduler removes one; after an election or a change by hand it waits a minute")
 	case voters < v.opts.Replicas && (len(r.Learners) > 0 || v.all.lacksReplica(v.all.peersOf(r))):
-		add("miss-peer", false, what, "the scheduler adds one")
+		add(cluster.MissPeer, false, what, "the scheduler adds one")
 	case voters < v.opts.Replicas:
-		add("miss-peer", false, what, "too few stores can take a replica: add stores, repair them, or lower max-replicas")
+		add(cluster.MissPeer, false, what, "too few stores can take a replica: add stores, repair them, or lower max-replicas")
 	}
 }
 
@@ -162,7 +159,7 @@ func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 }
 
 func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
-	add := func(kind string, critical bool, what, remedy string) {
+	add := func(kind cluster.Kind, critical bool, what, remedy string) {
 		v.add(r.Region.ID, cluster.Problem{
 			Kind: kind, Critical: critical, Store: p.StoreID, What: fmt.Sprintf("the replica on store %d %s", p.StoreID, what), Remedy: remedy,
 		})
@@ -173,21 +170,21 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 		if votes && len(r.Region.Peers) <= v.opts.Replicas && !v.all.hasSpare(r) {
 			remedy = "no other store can take it: add a store"
 		}
-		add("offline-peer", false, "must leave", remedy)
+		add(cluster.OfflinePeer, false, "must leave", remedy)
 	}
 	switch {
 	case !votes: // it catches up, or checkOperator reports it
 	case slices.Contains(r.Down, p.ID):
-		add("down-peer", true, "doesn't respond to the leader",
+		add(cluster.DownPeer, true, "doesn't respond to the leader",
 			fmt.Sprintf("check that store and its network; after %v the scheduler replaces the replica", v.opts.DownAfter))
 	case slices.Contains(r.Pending, p.ID):
-		add("pending-peer", false, "is behind", "the leader sends it a snapshot")
+		add(cluster.PendingPeer, false, "is behind", "the leader sends it a snapshot")
 	}
 }
 
 func (v *healthView) checkOperator(regionID uint64) {
 	add := func(what, remedy string) {
-		v.add(regionID, cluster.Problem{Kind: "slow-operator", What: what, Remedy: remedy})
+		v.add(regionID, cluster.Problem{Kind: cluster.SlowOperator, What: what, Remedy: remedy})
 	}
 	o := v.running[regionID]
 	switch t, late := v.timeouts[regionID]; {

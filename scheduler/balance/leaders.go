@@ -1,4 +1,5 @@
-// Leaders on request: they are evicted from a store, granted to a store, or scattered.
+// Leaders that must not be balanced by number: they leave a disk that is in trouble, and on request
+// they are evicted from a store, granted to a store, or scattered.
 
 package balance
 
@@ -12,6 +13,22 @@ import (
 
 // evictedLeaders is added to the leader count of a store that should have no leaders, so that this store is always the last choice.
 const evictedLeaders = 1 << 30
+
+// leaderPolicy returns the policy that the balancer follows for a store. A store whose disk is in
+// trouble ranks below all policies of administrators, so it leads nothing while another store can.
+func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
+	if trouble := info.Stats.DiskTrouble(); trouble != cluster.DiskWorks {
+		return cluster.EvictLeaders - cluster.LeaderPolicy(trouble)
+	}
+	return info.Store.Leaders
+}
+
+// waitsForBadDisk reports whether an operator waits for a snapshot from a disk that is in trouble,
+// although a better store could lead. A snapshot of a damaged file would never arrive.
+func (all *stores) waitsForBadDisk(r *cluster.RegionInfo, o *Operator) bool {
+	return o != nil && o.Steps[0].Kind == AddLearner &&
+		all.get(r.Leader.StoreID).policy < cluster.EvictLeaders && all.followPolicy(r) != nil
+}
 
 // followPolicy returns the transfer that the leader policies of a region's stores ask for, or nil.
 func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
@@ -28,6 +45,8 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	switch {
 	case to == leader:
 		return nil
+	case leader.policy < cluster.EvictLeaders:
+		return transfer(r, "leave a disk that is in trouble", to)
 	case leader.policy == cluster.EvictLeaders:
 		return transfer(r, "evict a leader", to)
 	default:

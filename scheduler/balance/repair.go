@@ -27,13 +27,6 @@ type doubt struct {
 	at     int64
 }
 
-// isLowOnSpace reports whether a store should get no more replicas.
-func isLowOnSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
-
-// isOutOfSpace reports whether the replicas of a store should leave. Between this limit and the one of isLowOnSpace, no replica comes
-// or must go. So none goes back and forth.
-func isOutOfSpace(s *cluster.StoreStats) bool { return s.Capacity > 0 && s.Available < s.Reserve() }
-
 // isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence counts only from the
 // start of this balancer.
 func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
@@ -53,7 +46,7 @@ func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID)
 	peer, _ := r.Region.PeerOn(storeID)
-	return b.isFailing(c, storeID, now) || isOutOfSpace(&info.Stats) || isRetired(c, peer) ||
+	return b.isFailing(c, storeID, now) || info.Stats.IsOutOfSpace() || isRetired(c, peer) ||
 		downFor(r, peer, now) >= disconnectedAfter
 }
 

@@ -68,14 +68,13 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 			}
 			s.location = append(s.location, value)
 		}
-		if s.policy = info.Store.Leaders; s.policy == cluster.EvictLeaders || info.Stats.IsStuck() {
-			s.policy = cluster.EvictLeaders
+		if s.policy = leaderPolicy(&info); s.policy <= cluster.EvictLeaders {
 			s.leaders += evictedLeaders
 		}
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
-		s.outOfSpace = s.responds && isOutOfSpace(&info.Stats)
-		if s.accepts = isUp && s.responds && !isLowOnSpace(&info.Stats) && !info.Stats.Busy && b.avoided[s.id] == 0; s.accepts {
+		s.outOfSpace = s.responds && info.Stats.IsOutOfSpace()
+		if s.accepts = isUp && s.responds && !info.Stats.IsLowOnSpace() && !info.Stats.Busy && b.avoided[s.id] == 0; s.accepts {
 			all.accepting = append(all.accepting, s)
 		}
 	}

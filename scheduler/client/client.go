@@ -20,6 +20,7 @@ import (
 
 	"tinykv/kv/sys/dial"
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/cluster"
 )
 
 const (
@@ -115,15 +116,17 @@ type attempt func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) 
 func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	pause := minBackoff
+	pause, begun := minBackoff, time.Now()
+	var last error
 	for {
 		err := c.tryOnce(ctx, try)
 		if err == nil || !retryable(err) {
 			return wrap(what, err)
 		}
 		c.forgetLeader()
+		last = moreTelling(last, err)
 		if !sleep(ctx, pause) {
-			return c.timeoutError(what, ctx, err)
+			return c.timeoutError(what, ctx, begun, last)
 		}
 		pause = min(2*pause, maxBackoff)
 	}
@@ -212,7 +215,7 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 			}
 			// Another cluster may have taken the address of a former member. That is final only if nothing else has responded.
 			if failed++; !errors.Is(last, ErrOtherCluster) {
-				last = a.err
+				last = moreTelling(last, a.err)
 			}
 		}
 	}
@@ -233,7 +236,7 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 		return nil, err
 	}
 	if len(res.GetLeader().GetClientUrls()) == 0 {
-		return nil, status.Errorf(codes.Unavailable, "the scheduler at %s knows no leader", addr)
+		return nil, status.Errorf(codes.Unavailable, "%v: the scheduler at %s knows no leader: try again", cluster.ErrNoScheduler, addr)
 	}
 	return res, nil
 }

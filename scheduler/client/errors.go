@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -79,10 +80,42 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
+// isTimeout reports whether an attempt has ended only because its time has.
+func isTimeout(err error) bool {
+	code := status.Code(err)
+	return code == codes.DeadlineExceeded || code == codes.Canceled ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+}
+
+// isExplanation reports whether a scheduler has responded, and has said why it doesn't serve.
+func isExplanation(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, cluster.ErrRecovering.Error()) || strings.Contains(text, cluster.ErrNoScheduler.Error())
+}
+
+// moreTelling returns the error that tells more about why a call fails, or else the later one.
+// earlier may be nil.
+func moreTelling(earlier, later error) error {
+	switch {
+	case earlier == nil || isExplanation(later) || !retryable(later) && !isTimeout(later):
+		return later
+	case isExplanation(earlier) || isTimeout(later):
+		return earlier
+	}
+	return later
+}
+
+// blameAfter is how long a scheduler must have been silent before an error says that it doesn't respond.
+// A call that had less time may only be the last of several that shared a deadline.
+const blameAfter = 500 * time.Millisecond
+
 // timeoutError returns the error of a call whose context ended before an attempt succeeded.
-func (c *Client) timeoutError(what string, ctx context.Context, last error) error {
+func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time, last error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return fmt.Errorf("%s: %w", what, ErrClosed)
+	}
+	if isTimeout(last) && time.Since(begun) < blameAfter {
+		return fmt.Errorf("no time was left to %s: %w", what, ctx.Err())
 	}
 	c.mu.Lock()
 	addrs := strings.Join(c.addrs, ", ")
@@ -91,8 +124,8 @@ func (c *Client) timeoutError(what string, ctx context.Context, last error) erro
 	if s, ok := status.FromError(last); ok {
 		text = s.Message()
 	}
-	if strings.Contains(text, cluster.ErrRecovering.Error()) {
-		return serverError{fmt.Sprintf("%s: %v", what, cluster.ErrRecovering), ctx.Err()}
+	if isExplanation(last) {
+		return serverError{fmt.Sprintf("%s: %s", what, text), ctx.Err()}
 	}
 	advice := "is it running, and is the address right?"
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {

@@ -5,6 +5,7 @@ package client
 import (
 	"context"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -24,25 +25,28 @@ const (
 func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
 	// The first attempt derives no context, because that would cost several times as much as the timestamp. attemptTimeout bounds
 	// each batch.
+	begun := time.Now()
 	ts, err := c.timestamps.get(ctx)
 	if err == nil {
 		return ts, nil
 	}
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
+	var last error
 	for pause := minBackoff; err != nil; pause = min(2*pause, maxBackoff) {
 		const what = "get a timestamp"
+		last = moreTelling(last, err)
 		if c.ctx.Err() != nil {
 			return Timestamp{}, wrap(what, ErrClosed)
 		}
 		if ctx.Err() != nil {
-			return Timestamp{}, c.timeoutError(what, ctx, err)
+			return Timestamp{}, c.timeoutError(what, ctx, begun, last)
 		}
 		if !retryable(err) {
 			return Timestamp{}, wrap(what, err)
 		}
 		if !sleep(ctx, pause) {
-			return Timestamp{}, c.timeoutError(what, ctx, err)
+			return Timestamp{}, c.timeoutError(what, ctx, begun, last)
 		}
 		ts, err = c.timestamps.get(ctx)
 	}

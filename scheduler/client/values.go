@@ -30,9 +30,6 @@ const (
 	RawAPI = cluster.RawAPI
 )
 
-// StuckDisk is the kind of Problem for which a store loses its leaders.
-const StuckDisk = cluster.StuckDisk
-
 // States of a Store.
 const (
 	Up        = cluster.Up
@@ -97,8 +94,5 @@ type SplitIDs struct {
 // TimestampFromUint64 converts an integer into a Timestamp.
 func TimestampFromUint64(ts uint64) Timestamp { return tso.FromUint64(ts) }
 
-// See package cluster for these constants.
-const (
-	Recovering = cluster.Recovering
-	MaxAdvance = cluster.MaxAdvance
-)
+// MaxAdvance is how far ahead of the clock timestamps may be moved.
+const MaxAdvance = cluster.MaxAdvance

@@ -14,7 +14,7 @@ import (
 
 // Problem is one line of the view of health. It concerns a scheduler, a store, some regions, or the replicas of some regions on a store.
 type Problem struct {
-	Kind string `json:"kind"` // a fixed name, such as "low-space"; doc/health.md lists them
+	Kind Kind `json:"kind"`
 	// Critical means that a process or a replica doesn't work, or that keys are not served. Other problems are warnings.
 	Critical bool `json:"critical"`
 
@@ -78,7 +78,7 @@ func (h Health) Critical() bool {
 }
 
 // Has reports whether a problem is of this kind.
-func (h Health) Has(kind string) bool {
+func (h Health) Has(kind Kind) bool {
 	return slices.ContainsFunc(h, func(p Problem) bool { return p.Kind == kind })
 }
 
@@ -126,30 +126,55 @@ type StoreReport struct {
 	HighestMillis int64 `json:",omitempty"`
 }
 
-// Recovering is the kind of problem of a scheduler that has lost its records. In the response to a
-// store's heartbeat, it asks for StoreReport.HighestMillis.
-const Recovering = "recovering"
+// ErrNoScheduler begins the error of a scheduler that runs, but knows no leader.
+var ErrNoScheduler = errors.New("no scheduler leads")
 
-// ErrRecovering is why such a scheduler grants no timestamp or id yet.
+// ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.
 var ErrRecovering = errors.New("the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. Timestamps never go
 // back, so a later one is taken for a mistake.
 const MaxAdvance = 10 * 365 * 24 * time.Hour
 
-// StuckDisk is the kind of problem of a store whose disk hangs.
-const StuckDisk = "stuck-disk"
-
-// IsStuck reports whether the disk of the store hangs. It should lead no regions then.
+// IsStuck reports whether the disk of the store hangs.
 func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
 // HealthKey is the key of gRPC metadata, in JSON. The header of a store's heartbeat has a StoreReport, and the trailer of the
-// response has the Health of that store.
+// response has the Health of that store, and the problem OutOfSpace of other stores.
 const HealthKey = "tinykv-health-bin"
 
-// Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That is a tenth of the space that the
-// store can use, and at least 64 MiB unless the disk is tiny. Other programs' files don't count: a large disk that they have nearly
-// filled may still have room for all replicas.
-func (s *StoreStats) Reserve() uint64 {
-	return max((s.UsedSize+s.Available)/10, min(s.Capacity/10, 64<<20))
+// Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That
+// is a tenth of the space that the store can use, and at least MinReserve. Other programs' files
+// don't count: a large disk that they have nearly filled may still have room for all replicas.
+func (s *StoreStats) Reserve() uint64 { return max((s.UsedSize+s.Available)/10, s.MinReserve()) }
+
+// MinReserve returns 64 MiB in bytes, or a tenth of a tiny disk.
+func (s *StoreStats) MinReserve() uint64 { return min(s.Capacity/10, 64<<20) }
+
+// IsLowOnSpace reports whether the store should get no more replicas.
+func (s *StoreStats) IsLowOnSpace() bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
+
+// IsOutOfSpace reports whether the store refuses puts, and its replicas should leave. Between this
+// limit and the one of IsLowOnSpace, no replica comes or must go. So none goes back and forth.
+func (s *StoreStats) IsOutOfSpace() bool { return s.Capacity > 0 && s.Available < s.Reserve() }
+
+// DiskTrouble says how badly a store's disk works. A greater value is worse.
+type DiskTrouble int8
+
+// The degrees of trouble.
+const (
+	DiskWorks    DiskTrouble = iota
+	DiskDegraded             // it is slow or full, but all its data can be read
+	DiskFails                // it hangs, returns errors, or has a damaged file
+)
+
+// DiskTrouble returns the worst trouble that the store reports with its disk.
+func (s *StoreStats) DiskTrouble() DiskTrouble {
+	switch {
+	case s.Problems.Has(StuckDisk), s.Problems.Has(DiskError), s.Problems.Has(DamagedFile):
+		return DiskFails
+	case s.Problems.Has(SlowDisk), s.IsOutOfSpace():
+		return DiskDegraded
+	}
+	return DiskWorks
 }

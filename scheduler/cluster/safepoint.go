@@ -11,6 +11,10 @@ import (
 // until it advances.
 const GCWorker = "gc_worker"
 
+// RestoreService holds the safe point back from the first write of "kv restore" until its end, without
+// a time limit. So the scheduler knows that the cluster has only a part of a backup.
+const RestoreService = "restore"
+
 // SafePoints are the safe point, and what holds it back. Both only advance.
 //
 //	backup      ────────────────● 20
@@ -41,8 +45,7 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 // Hold returns the safe points after a service has asked to read at timestamps from at on, for ttl seconds. A ttl of 0 or less ends an
 // earlier request. It changes nothing if some of these versions may be deleted already, because at is below Least.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
-	p.Services = maps.Clone(p.Services)
-	maps.DeleteFunc(p.Services, func(name string, s ServiceSafePoint) bool { return name != GCWorker && s.Expires <= now })
+	p = p.WithoutExpired(now)
 	if ttl <= 0 {
 		if service != GCWorker {
 			delete(p.Services, service)
@@ -56,5 +59,12 @@ func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 		p.Services = map[string]ServiceSafePoint{}
 	}
 	p.Services[service] = ServiceSafePoint{At: at, Expires: now + min(ttl, math.MaxInt64-now)}
+	return p
+}
+
+// WithoutExpired returns a copy without the services whose time has ended.
+func (p SafePoints) WithoutExpired(now int64) SafePoints {
+	p.Services = maps.Clone(p.Services)
+	maps.DeleteFunc(p.Services, func(name string, s ServiceSafePoint) bool { return name != GCWorker && s.Expires <= now })
 	return p
 }

@@ -72,7 +72,7 @@ type StoreInfo struct {
 }
 
 // PutStore adds a store, or updates its address, labels and version. Errors: ErrNotBootstrapped; ErrTombstone; ErrInvalid
-// for an id of zero, an invalid address, and an address that another store has.
+// for an id of zero, an invalid address, and an address that another store has, unless that store is drained.
 func (c *Cluster) PutStore(s Store) (Change, error) {
 	if !c.meta.Bootstrapped {
 		return Change{}, ErrNotBootstrapped
@@ -123,9 +123,14 @@ func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.State = Offline })
 }
 
-// UndrainStore makes an offline store up again. Errors: those of DrainStore.
+// UndrainStore makes an offline store up again. Errors: those of DrainStore; ErrInvalid if another
+// store has taken its address.
 func (c *Cluster) UndrainStore(id uint64) (Change, error) {
-	return c.editStore(id, func(s *Store) { s.State = Up })
+	change, err := c.editStore(id, func(s *Store) { s.State = Up })
+	if err == nil && c.checkStore(c.stores[id].Store) != nil {
+		return Change{}, fmt.Errorf("%w: another store has replaced store %d at its address", ErrInvalid, id)
+	}
+	return change, err
 }
 
 // SetLeaderPolicy sets the leader policy of a store. Errors: those of DrainStore.
@@ -211,9 +216,9 @@ func (c *Cluster) checkStore(s Store) error {
 		switch {
 		case o.Store.ID == s.ID && o.Store.State == Tombstone:
 			return fmt.Errorf("store %d: %w", s.ID, ErrTombstone)
-		case o.Store.ID != s.ID && o.Store.State != Tombstone && o.Store.Address == s.Address:
-			return fmt.Errorf("%w: store %d has address %s, so store %d can't use it (was its directory emptied?)",
-				ErrInvalid, o.Store.ID, s.Address, s.ID)
+		case o.Store.ID != s.ID && o.Store.State == Up && o.Store.Address == s.Address:
+			return fmt.Errorf("%w: store %d has address %s: check --data-dir and --addr; "+
+				"to replace that store, run kv shell drain %[2]d, and start this one again", ErrInvalid, o.Store.ID, s.Address)
 		}
 	}
 	return nil

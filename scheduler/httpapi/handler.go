@@ -45,7 +45,8 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 		"GET /members": a.members,
 		"GET /leader":  a.leader,
 
-		"GET /problems": a.problems,
+		"GET /problems":     a.problems,
+		"GET /gc/safepoint": a.safePoint,
 
 		"GET /stores":            a.inspect(stores),
 		"GET /store/{id}":        a.inspect(storeByID),

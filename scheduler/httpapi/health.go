@@ -20,9 +20,6 @@ import (
 // pingLimit is how long a healthy scheduler may take to respond.
 const pingLimit = 3 * time.Second
 
-// schedulerDown is the kind of problem of a scheduler that doesn't respond.
-const schedulerDown = "scheduler-down"
-
 // view returns the view of health. It returns server.ErrNotLeader if another scheduler has it.
 func (a *api) view(r *http.Request) (cluster.Health, error) {
 	health, err := a.server.Health()
@@ -34,20 +31,23 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 	}
 	remedy := "start a majority of the schedulers, and look at their logs"
 	if _, err := a.getMembers(r); err != nil {
-		remedy = strings.TrimPrefix(err.Error(), "no scheduler leads: ") // it ends with what to do, for example about an alarm of etcd
+		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ") // it ends with what to do, for example about an alarm of etcd
 	}
-	return slices.Insert(health, 0, cluster.Problem{Kind: "no-scheduler", Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
+	return slices.Insert(health, 0, cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
 }
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
 
-// healthz responds with the view as text. The status is 503 if a problem is critical.
+// healthz responds with the problems of this scheduler as text. The status is 503 if one is critical.
+// It leaves out the problems of other processes, because a probe that fails gets this one restarted.
 func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 	health, err := a.view(r)
 	if err != nil {
-		a.serve(func(*http.Request) (any, error) { return nil, err })(w, r) // it redirects
-		return
+		health, _ = a.server.Health() // another scheduler leads
 	}
+	health = slices.DeleteFunc(health, func(p cluster.Problem) bool {
+		return p.Kind != cluster.NoScheduler && (p.Scheduler == "" || p.Scheduler != a.server.Name())
+	})
 	if health.Critical() {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
@@ -100,8 +100,8 @@ func CheckOthers(m server.Member, self string, transport http.RoundTripper) serv
 func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
 	health, err := getLocalProblems(ctx, client, urls)
 	if err != nil {
-		return cluster.Health{{Kind: schedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
-			Remedy: "start it, or replace it as doc/schedulers.md says"}}
+		return cluster.Health{{Kind: cluster.SchedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
+			Remedy: "start it; if its data is lost, start it with an empty --data-dir"}}
 	}
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
 }

@@ -93,7 +93,7 @@ func collectRegions(c chan<- prometheus.Metric, s server.State, health cluster.H
 func collectProblems(c chan<- prometheus.Metric, health cluster.Health) {
 	counts := map[[2]string]uint64{}
 	for _, p := range health {
-		counts[[2]string{p.Kind, p.Severity()}] += uint64(max(1, len(p.Regions)))
+		counts[[2]string{p.Kind.String(), p.Severity()}] += uint64(max(1, len(p.Regions)))
 	}
 	for labels, count := range counts {
 		c <- gauge(problemsDesc, count, labels[:]...)

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"tinykv/kv/region"
-	"tinykv/scheduler/balance"
 	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
 )
@@ -169,7 +168,7 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 
 // checks are the names of PD's checks of regions. Most are kinds of problems in the view of health.
 var checks = []string{
-	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", balance.NoLeader, balance.NoMajority, "offline-peer", "pending-peer",
+	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", "no-leader", "no-majority", "offline-peer", "pending-peer",
 	"slow-operator",
 }
 
@@ -178,7 +177,7 @@ func failedChecks(s server.State, health cluster.Health) map[string][]cluster.Re
 	kinds, found := map[uint64][]string{}, map[string][]cluster.RegionInfo{}
 	for _, p := range health {
 		for _, id := range p.Regions {
-			kinds[id] = append(kinds[id], p.Kind)
+			kinds[id] = append(kinds[id], p.Kind.String())
 		}
 	}
 	for _, r := range allRegions(s) {

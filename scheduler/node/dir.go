@@ -30,7 +30,7 @@ const (
 // CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is missing or empty has none. The
 // directory of another program is an error.
 func CheckDir(dir string) (hasData bool, err error) {
-	entries, err := os.ReadDir(dir)
+	entries, err := atomicfile.List(vfs.Default, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -43,8 +43,8 @@ func CheckDir(dir string) (hasData bool, err error) {
 		return false, fmt.Errorf("the scheduler's directory %s has another format: run the version of TinyKV that wrote it, or choose another "+
 			"directory", dir)
 	}
-	for _, e := range entries {
-		switch name := e.Name(); {
+	for _, name := range entries {
+		switch {
 		case hasFormat: // the directory is ours, and a kill may have left any temporary file of etcd
 			hasData = hasData || name == memberName
 		case name == lockName, name == formatName+atomicfile.TempSuffix:
@@ -66,6 +66,9 @@ func lockDir(dir string) (*os.File, error) {
 	lock, err := lockFile(filepath.Join(dir, lockName))
 	if err != nil {
 		return nil, err
+	}
+	if _, err := os.Stat(filepath.Join(dir, formatName)); err == nil {
+		return lock, nil // without a write, which a full disk would refuse
 	}
 	if err := atomicfile.Write(vfs.Default, filepath.Join(dir, formatName), []byte(format)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write to the scheduler's directory: %w", err), lock.Close())

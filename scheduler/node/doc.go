@@ -13,7 +13,8 @@
 //
 // The same port answers HTTP, with package httpapi (serve.go).
 //
-// A standalone scheduler is a cluster of one member. It opens no port for other members.
+// A standalone scheduler is a cluster of one member. It opens no port for other members. group.go says how a scheduler
+// founds a group, joins it, or continues alone after the loss of the others.
 //
 // The leader holds a key in etcd that is bound to a lease. When it crashes, the lease expires, etcd deletes the key, and another
 // member writes its own. etcd's own leader is independent of the scheduler's leader, and may be another member.

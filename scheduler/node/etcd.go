@@ -8,10 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -33,8 +37,11 @@ const (
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
 	// damagedAdvice is what to do with damaged files.
-	damagedAdvice = "use an empty directory and --recover-cluster, or replace this scheduler if others run: see doc/schedulers.md"
+	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers runs: see doc/recovery.md"
 )
+
+var errStopped = errors.New("etcd has stopped: its disk has failed, or the other schedulers have replaced this one; " +
+	"to join them again, start with an empty --data-dir")
 
 // A scheduler writes little. With etcd's default, a new directory has 64 MB.
 func init() { wal.SegmentSizeBytes = 4 << 20 }
@@ -44,25 +51,80 @@ type etcd struct {
 	log *etcdLog
 }
 
-// startEtcd starts the member, and waits until it has joined its cluster. Clients reach it through the scheduler's gRPC server.
+// startEtcd starts the member, as group.go describes. Clients reach it through the scheduler's gRPC
+// server. A member of a group may not have reached a majority yet.
 func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
-	c := embed.NewConfig()
-	c.Dir, c.Name = cfg.DataDir, cfg.Name
-	c.ListenClientUrls, c.AdvertiseClientUrls = nil, cfg.AdvertiseClientURLs
-	c.ListenPeerUrls = cfg.ListenPeerURLs
-	if !cfg.alone() {
-		c.AdvertisePeerUrls = cfg.ListenPeerURLs
+	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
+	c := etcdConfig(cfg)
+	var err error
+	switch {
+	case cfg.Recover != nil && hasData:
+		c.ForceNewCluster, err = checkSurvivor(ctx, cfg)
+	case cfg.Recover != nil:
+		err = cfg.checkLost(ctx, cfg.Peers)
+	case !hasData && !cfg.alone():
+		var members []string
+		if members, err = cfg.join(ctx); members != nil {
+			c.InitialCluster, c.ClusterState = initialCluster(cfg, members), embed.ClusterStateFlagExisting
+		} else {
+			c.InitialCluster = initialCluster(cfg, cfg.Peers)
+		}
 	}
-	if len(cfg.AdvertisePeerURLs) > 0 {
-		c.AdvertisePeerUrls = cfg.AdvertisePeerURLs
+	if err != nil {
+		return nil, err
+	}
+	e, err := launchEtcd(cfg, c)
+	if err != nil || !cfg.alone() {
+		return e, err
+	}
+	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
+		err = fmt.Errorf("%s belongs to a group with the schedulers %s: set --peers%s",
+			cfg.DataDir, strings.Join(others, ", "), recoveryAdvice(e.Server))
+	} else {
+		err = e.awaitReady(ctx)
+	}
+	if err != nil {
+		e.stop()
+		return nil, err
+	}
+	return e, nil
+}
+
+// checkSurvivor returns an error unless this scheduler may recover the cluster from its own data.
+// It reports whether those data name other members, which etcd must then forget.
+func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error) {
+	e, err := launchEtcd(cfg, etcdConfig(cfg))
+	if err != nil {
+		return false, err
+	}
+	others, meta := e.others(), localMeta(e.Server)
+	e.stop()
+	return len(others) > 0, cmp.Or(cfg.Recover.Check(meta), cfg.checkLost(ctx, slices.Concat(others, cfg.Peers)))
+}
+
+func initialCluster(cfg *Config, peers []string) string {
+	var members []string
+	for _, addr := range peers {
+		members = append(members, addr+"="+cfg.peerURL(addr).String())
+	}
+	return strings.Join(members, ",")
+}
+
+// etcdConfig returns the configuration of a member that founds a group of one, unless it has data.
+func etcdConfig(cfg *Config) *embed.Config {
+	c := embed.NewConfig()
+	c.Dir, c.Name = cfg.DataDir, cfg.name()
+	c.ListenClientUrls, c.AdvertiseClientUrls = nil, cfg.AdvertiseClientURLs
+	c.ListenPeerUrls = nil
+	if !cfg.alone() {
+		c.ListenPeerUrls = []url.URL{*cfg.peerURL(cfg.PeerAddr)}
+		c.AdvertisePeerUrls = []url.URL{*cfg.peerURL(cfg.AdvertisePeerAddr)}
 	}
 	if cfg.TLS != nil {
 		files, peer := cfg.TLS.Files(), &c.PeerTLSInfo
 		peer.TrustedCAFile, peer.CertFile, peer.KeyFile, peer.ClientCertAuth = files.CAPath, files.CertPath, files.KeyPath, true
 	}
-	c.InitialCluster = cmp.Or(cfg.InitialCluster, c.InitialClusterFromName(c.Name))
-	c.ClusterState = cmp.Or(cfg.InitialClusterState, c.ClusterState)
-	c.InitialClusterToken = cmp.Or(cfg.InitialClusterToken, c.InitialClusterToken)
+	c.InitialCluster = c.InitialClusterFromName(c.Name)
 	c.ElectionMs = electionMillis
 	if cfg.alone() {
 		c.TickMs, c.ElectionMs = aloneTickMillis, aloneElectionMillis
@@ -70,6 +132,10 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModePeriodic, history
 	c.MaxRequestBytes = maxRequestBytes
 	c.WarningApplyDuration, c.WarningUnaryRequestDuration = slowRequest, slowRequest
+	return c
+}
+
+func launchEtcd(cfg *Config, c *embed.Config) (*etcd, error) {
 	log := newEtcdLog(cfg)
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(log.zap())
 
@@ -81,20 +147,42 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		return nil, fmt.Errorf("start etcd in %s: %w", cfg.DataDir, err)
 	}
 	log.level.SetLevel(zapcore.WarnLevel)
-	if !cfg.alone() {
-		cfg.Logger.Info("waiting for a majority of the schedulers", "schedulers", c.InitialCluster)
-	}
-	started := &etcd{e, log}
+	return &etcd{e, log}, nil
+}
+
+func (e *etcd) awaitReady(ctx context.Context) error {
 	select {
 	case <-e.Server.ReadyNotify():
-		return started, nil
+		return nil
 	case <-e.Server.StopNotify():
-		err = errors.New("etcd has stopped: its log says why")
+		return errStopped
 	case <-ctx.Done():
-		err = fmt.Errorf("no majority of the schedulers %s runs: %w", c.InitialCluster, context.Cause(ctx))
+		return context.Cause(ctx)
 	}
-	started.stop()
-	return nil, err
+}
+
+// others returns the peer addresses of the other members.
+func (e *etcd) others() (addrs []string) {
+	for _, m := range e.Server.Cluster().Members() {
+		if m.ID != e.Server.MemberID() {
+			addrs = append(addrs, hostOf(m.PeerURLs[0]))
+		}
+	}
+	return addrs
+}
+
+// updatePeerAddr tells the group where this member listens, if that has changed. A scheduler that
+// began without peers has no usable address, and no other could join it.
+func (e *etcd) updatePeerAddr(ctx context.Context, cfg *Config) error {
+	self, want := e.Server.Cluster().Member(e.Server.MemberID()), []string{cfg.peerURL(cfg.AdvertisePeerAddr).String()}
+	if cfg.alone() || self == nil || slices.Equal(self.PeerURLs, want) {
+		return nil
+	}
+	self.PeerURLs = want
+	if _, err := e.Server.UpdateMember(ctx, *self); err != nil {
+		return fmt.Errorf("change the peer address to %s: %w", cfg.AdvertisePeerAddr, err)
+	}
+	return nil
 }
 
 func (e *etcd) stop() {

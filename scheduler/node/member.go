@@ -7,19 +7,23 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
 	"tinykv/kv/sys/clock"
+	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
 )
 
@@ -64,11 +68,48 @@ func (m *member) ttl() time.Duration { return time.Duration(m.ttlSeconds) * time
 func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
+	select {
+	case <-m.etcd.ReadyNotify():
+	case <-ctx.Done():
+		return nil, m.noMajority()
+	}
 	res, err := m.client.Get(ctx, key, options...)
-	if err != nil {
+	switch {
+	case err != nil && m.etcd.Leader() == 0:
+		return nil, m.noMajority()
+	case err != nil:
 		return nil, etcdError("read from etcd", err)
 	}
 	return res, nil
+}
+
+// noMajority returns the error of a member whose etcd has no leader.
+func (m *member) noMajority() error {
+	var all []string
+	for _, e := range m.etcd.Cluster().Members() {
+		all = append(all, hostOf(e.PeerURLs[0]))
+	}
+	slices.Sort(all)
+	return fmt.Errorf("scheduler %s reaches no majority of %s: start the others, or check the network%s",
+		m.etcd.Cfg.Name, strings.Join(all, ", "), recoveryAdvice(m.etcd))
+}
+
+// recoveryAdvice returns the end of a message about missing schedulers, or "" if there is no cluster yet.
+func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
+	id := localMeta(etcd).ClusterID
+	if id == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; if they are lost for good, restart this scheduler with --recover-cluster %d", id)
+}
+
+// localMeta returns this member's copy of the cluster's record, or zero. It needs no majority.
+func localMeta(etcd *etcdserver.EtcdServer) (meta cluster.Meta) {
+	req := &etcdserverpb.RangeRequest{Key: []byte(recordPrefix + server.RecordCluster), Serializable: true}
+	if res, err := etcd.Range(context.Background(), req); err == nil && len(res.Kvs) > 0 {
+		_ = json.Unmarshal(res.Kvs[0].Value, &meta) // the leader reports a damaged record
+	}
+	return meta
 }
 
 // hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never removes it.
@@ -107,6 +148,9 @@ func (m *member) Load(ctx context.Context, prefix string) (map[string][]byte, er
 
 // Members implements server.Member. A member without a majority returns an error, so that clients ask another one.
 func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *server.MemberInfo, err error) {
+	if m.etcd.Leader() == 0 {
+		return nil, nil, m.noMajority() // at once, so that the client hears it before its deadline
+	}
 	res, err := m.get(ctx, leaderKey)
 	if err != nil {
 		return nil, nil, err

@@ -25,7 +25,7 @@ import (
 func newTestMember(t *testing.T) *member {
 	t.Helper()
 	cfg := config(t, t.TempDir())
-	cfg.Name, cfg.Logger = "scheduler", slog.New(slog.DiscardHandler)
+	cfg.Logger = slog.New(slog.DiscardHandler)
 	e, err := startEtcd(step(t), &cfg)
 	require.NoError(t, err)
 	t.Cleanup(e.stop)

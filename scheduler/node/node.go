@@ -6,13 +6,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -29,7 +29,7 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// Config of a scheduler. Name and the fields after it have the names and the meaning of etcd's flags.
+// Config of a scheduler. Errors name the flags of "kv scheduler".
 type Config struct {
 	Listener net.Listener     // required: where clients connect; Close closes it
 	TLS      *security.TLS    // of all connections; nil: plain ones
@@ -42,33 +42,43 @@ type Config struct {
 
 	DataDir             string    // required; created if it doesn't exist
 	AdvertiseClientURLs []url.URL // required: how clients reach Listener
-	Name                string    // default: "scheduler"
 
-	// Empty for a standalone scheduler.
-	ListenPeerURLs, AdvertisePeerURLs                        []url.URL
-	InitialCluster, InitialClusterState, InitialClusterToken string
+	// A standalone scheduler has none of these. All are HOST:PORT.
+	PeerAddr          string   // where it listens for other schedulers; the host is an IP address
+	AdvertisePeerAddr string   // how they reach PeerAddr
+	Peers             []string // the AdvertisePeerAddr of each scheduler of the group
 }
 
 // alone reports whether no other scheduler can join.
-func (c *Config) alone() bool { return len(c.ListenPeerURLs) == 0 }
+func (c *Config) alone() bool { return len(c.Peers) == 0 }
 
-// checkURLs returns an error if clients can't use a URL, or if only some connections would use TLS.
-func (c *Config) checkURLs() error {
+// name returns the name of this scheduler in its group.
+func (c *Config) name() string { return cmp.Or(c.AdvertisePeerAddr, "scheduler") }
+
+func (c *Config) peerURL(addr string) *url.URL { return &url.URL{Scheme: c.TLS.Scheme(), Host: addr} }
+
+// checkAddresses returns an error if clients or other schedulers can't use an address.
+func (c *Config) checkAddresses() error {
 	for _, u := range c.AdvertiseClientURLs {
 		if err := cmp.Or(server.CheckURL(u.String()), c.TLS.CheckHost(u.Hostname())); err != nil {
 			return err
 		}
 	}
-	var all []string
-	for _, u := range slices.Concat(c.AdvertiseClientURLs, c.ListenPeerURLs, c.AdvertisePeerURLs) {
-		all = append(all, u.String())
-	}
-	for member := range strings.SplitSeq(c.InitialCluster, ",") {
-		if _, u, ok := strings.Cut(member, "="); ok {
-			all = append(all, u)
+	for i, addr := range c.Peers {
+		switch err := listener.CheckDialable(addr); {
+		case err != nil:
+			return fmt.Errorf("--peers %q: %w; use HOST:PORT, such as 10.0.0.1:2380", addr, err)
+		case slices.Contains(c.Peers[:i], addr):
+			return fmt.Errorf("--peers has %s twice: name each scheduler once", addr)
+		case listener.IsLoopback(addr) != listener.IsLoopback(c.AdvertiseClientURLs[0].Host):
+			return fmt.Errorf("other machines can reach only one of %s and %s: use no loopback address in --addr and --peers",
+				c.AdvertiseClientURLs[0].Host, addr)
 		}
 	}
-	return c.TLS.CheckScheme(all...)
+	if !c.alone() && !slices.Contains(c.Peers, c.AdvertisePeerAddr) {
+		return fmt.Errorf("--peers lacks this scheduler, %s: add it, or correct --addr, --peer-addr or --advertise-host", c.AdvertisePeerAddr)
+	}
+	return nil
 }
 
 // checkCertificate is a server.Check.
@@ -77,7 +87,7 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 	if what == "" {
 		return nil
 	}
-	return cluster.Health{{Kind: "certificate", Critical: critical, Scheduler: c.Name, What: what, Remedy: remedy}}
+	return cluster.Health{{Kind: cluster.Certificate, Critical: critical, Scheduler: c.name(), What: what, Remedy: remedy}}
 }
 
 // Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
@@ -95,7 +105,6 @@ type Node struct {
 // Start starts a scheduler, and returns when it serves and a scheduler leads. With several members, that takes until a majority of
 // them runs, or ctx ends; ctx has no influence after Start. An error is one line that says what to do.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
-	cfg.Name = cmp.Or(cfg.Name, "scheduler")
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{err: make(chan error, 1)}
 	defer func() {
@@ -103,7 +112,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 			_ = n.Close(context.WithoutCancel(ctx)) // err is the cause
 		}
 	}()
-	if err := cfg.checkURLs(); err != nil {
+	if err := cfg.checkAddresses(); err != nil {
 		return nil, err
 	}
 	if err := n.openEtcd(ctx, &cfg); err != nil {
@@ -115,15 +124,27 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	g := v3rpc.Server(n.etcd.Server, nil, nil, options...)
 	reflection.Register(g)
 	n.server = server.Start(server.Options{
-		Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
+		Name: cfg.name(), Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
-		Checks: []server.Check{httpapi.CheckOthers(m, cfg.Name, cfg.TLS.Transport()), cfg.checkCertificate},
+		Checks: []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
 	})
-	n.serve(&cfg) // first, because no scheduler can lead until an administrator has cleared an alarm of etcd at this port
+	// It serves first. While no scheduler leads, this port tells why, and an administrator clears etcd's alarms there.
+	n.serve(&cfg)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		<-n.etcd.Server.StopNotify()
+		n.fail(errStopped)
+		cancel()
+	}()
 	if err := n.server.AwaitLeader(ctx); err != nil {
+		select {
+		case err = <-n.err: // the cause
+		default:
+		}
 		return nil, err
 	}
-	return n, nil
+	return n, n.etcd.updatePeerAddr(ctx, &cfg)
 }
 
 // openEtcd locks the data directory, starts this scheduler's member of etcd, and connects to it.
@@ -134,10 +155,6 @@ func (n *Node) openEtcd(ctx context.Context, cfg *Config) (err error) {
 	if n.etcd, err = startEtcd(ctx, cfg); err != nil {
 		return err
 	}
-	go func() {
-		<-n.etcd.Server.StopNotify()
-		n.fail(errors.New("etcd has stopped: this scheduler was removed from its cluster, or its disk has failed"))
-	}()
 	n.client = v3client.New(n.etcd.Server)
 	return nil
 }

@@ -2,10 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -18,9 +18,11 @@ import (
 	reflectionpb "google.golang.org/grpc/reflection/grpc_reflection_v1"
 
 	"tinykv/kv/region"
-	"tinykv/kv/sys/security"
+	"tinykv/kv/sys/launcher"
 	"tinykv/proto/pdpb"
 	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
+	"tinykv/scheduler/server"
 )
 
 const stepLimit = 3 * time.Minute // a step takes less than a second on an idle machine
@@ -131,24 +133,27 @@ func assertContinues(t *testing.T, pd *client.Client, id, last uint64) (uint64, 
 	return next, ts.Uint64()
 }
 
-// group returns the configurations of three schedulers. They talk through sockets in the working directory.
-func group(t *testing.T) []Config {
+// peerAddr returns an address that no other test takes.
+func peerAddr(t *testing.T) string {
 	t.Helper()
-	t.Chdir(t.TempDir())
-	configs := make([]Config, 3)
-	for i := range configs {
-		configs[i] = groupMember(t, i, fmt.Sprint("scheduler", i))
+	addr, err := launcher.Reserve()
+	require.NoError(t, err)
+	t.Cleanup(addr.Release)
+	return addr.String()
+}
+
+// group returns the configurations of three schedulers.
+func group(t *testing.T) (configs []Config) {
+	t.Helper()
+	peers := []string{peerAddr(t), peerAddr(t), peerAddr(t)}
+	for _, addr := range peers {
+		configs = append(configs, inGroup(config(t, t.TempDir()), addr, peers...))
 	}
 	return configs
 }
 
-// groupMember returns the configuration of one of them.
-func groupMember(t *testing.T, i int, dir string) Config {
-	t.Helper()
-	cfg := config(t, dir)
-	cfg.Name = fmt.Sprint("s", i)
-	cfg.ListenPeerURLs = []url.URL{{Scheme: "unix", Host: fmt.Sprint("localhost:", i+1)}}
-	cfg.InitialCluster = "s0=unix://localhost:1,s1=unix://localhost:2,s2=unix://localhost:3"
+func inGroup(cfg Config, addr string, peers ...string) Config {
+	cfg.PeerAddr, cfg.AdvertisePeerAddr, cfg.Peers = addr, addr, peers
 	return cfg
 }
 
@@ -204,7 +209,7 @@ func TestViewOfHealthNamesAStoppedScheduler(t *testing.T) {
 	awaitDown := func(want bool) {
 		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			health, _ := nodes[0].server.Health()
-			assert.Equal(c, want, health.Has("scheduler-down"), health)
+			assert.Equal(c, want, health.Has(cluster.SchedulerDown), health)
 		}, stepLimit, 100*time.Millisecond)
 	}
 	require.NoError(t, nodes[2].Close(step(t)))
@@ -226,47 +231,62 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 	require.Eventually(t, func() bool { leader = slices.IndexFunc(nodes, leads); return leader >= 0 }, stepLimit, 50*time.Millisecond)
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
 	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
-	_, err := nodes[leader].server.GetMembers(step(t), nil)
-	assert.ErrorContains(t, err, "check that a majority of its members runs")
+	assert.EventuallyWithT(t, func(c *assert.CollectT) {
+		_, err := nodes[leader].server.GetMembers(step(t), nil)
+		assert.ErrorContains(c, err, fmt.Sprint("--recover-cluster ", nodes[leader].ClusterID()))
+	}, stepLimit, 50*time.Millisecond)
 	assert.Eventually(t, func() bool { return !leads(nodes[leader]) }, stepLimit, 50*time.Millisecond)
 }
 
 func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
+	t.Parallel() // it mostly waits
 	configs := group(t)
 	nodes := startAll(t, configs)
 	pd := connect(t, configs...)
 	id, last := assertContinues(t, pd, 0, 0)
 	require.NoError(t, nodes[2].Close(step(t)))
 
-	etcd := nodes[0].client
-	removed := uint64(nodes[2].etcd.Server.MemberID())
-	require.Eventually(t, func() bool { // etcd waits until the others have been connected for five seconds
-		_, err := etcd.MemberRemove(step(t), removed)
-		return err == nil
-	}, stepLimit, 100*time.Millisecond)
-	require.Eventually(t, func() bool {
-		_, err := etcd.MemberAdd(step(t), []string{"unix://localhost:3"})
-		return err == nil
-	}, stepLimit, 100*time.Millisecond)
-	replacement := groupMember(t, 2, "new")
-	replacement.InitialClusterState = "existing"
-	start(t, replacement)
-
+	start(t, inGroup(config(t, t.TempDir()), configs[2].PeerAddr, configs[2].Peers...))
 	require.NoError(t, nodes[0].Close(step(t)))
 	assertContinues(t, pd, id, last)
 }
 
-func TestTLSIsForAllURLsOrForNone(t *testing.T) {
-	files, err := security.Generate(filepath.Join(t.TempDir(), "tls"), "a")
+func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
+	dir, peers := t.TempDir(), []string{peerAddr(t), peerAddr(t)}
+	single := start(t, config(t, dir))
+	require.NoError(t, single.Close(step(t)))
+	start(t, inGroup(config(t, dir), peers[0], peers...))
+	second := start(t, inGroup(config(t, t.TempDir()), peers[1], peers...))
+	assert.Equal(t, single.ClusterID(), second.ClusterID())
+}
+
+func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
+	configs := group(t)
+	nodes := startAll(t, configs)
+	pd := connect(t, configs...)
+	first := region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 3, StoreID: 1}}}
+	_, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 	require.NoError(t, err)
-	tls, err := files.Load()
-	require.NoError(t, err)
-	for want, cfg := range map[string]Config{
-		"https://a:1 needs TLS":        {AdvertiseClientURLs: []url.URL{{Scheme: "https", Host: "a:1"}}},
-		"http://a:2 would not use TLS": {TLS: tls, ListenPeerURLs: []url.URL{{Scheme: "http", Host: "a:2"}}},
-		"http://b:2 would not use TLS": {TLS: tls, InitialCluster: "a=https://a:2,b=http://b:2"},
-	} {
-		_, err := Start(step(t), cfg)
-		assert.ErrorContains(t, err, want)
+	_, err = nodes[0].client.Get(step(t), "k") // its copy has all records then
+	require.NoError(t, errors.Join(err, nodes[0].Close(step(t))))
+	survivor := func(recovery *server.Recovery, peers ...string) Config {
+		cfg := inGroup(config(t, configs[0].DataDir), configs[0].PeerAddr, peers...)
+		cfg.Recover = recovery
+		return cfg
 	}
+	recovery := &server.Recovery{ClusterID: pd.ClusterID()}
+	_, err = Start(step(t), survivor(recovery, configs[0].Peers...))
+	require.ErrorContains(t, err, "leave out --recover-cluster", "the others run")
+
+	require.NoError(t, errors.Join(nodes[1].Close(step(t)), nodes[2].Close(step(t))))
+	_, err = Start(step(t), config(t, configs[0].DataDir))
+	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()), "without peers it would wait for ever")
+	_, err = Start(step(t), survivor(&server.Recovery{ClusterID: 7}, configs[0].Peers...))
+	require.ErrorContains(t, err, "correct the id")
+
+	cfg := survivor(recovery, configs[0].Peers...)
+	start(t, cfg)
+	store, err := connect(t, cfg).Store(step(t), 1)
+	require.NoError(t, err)
+	assert.Equal(t, "kv:1", store.Store.Address)
 }

@@ -54,6 +54,9 @@ func (s *Server) Health() (cluster.Health, error) {
 		if l.recovering.Load() {
 			health = append(health, recoveryProblem)
 		}
+		if _, restoring := l.safePoints.get().Services[cluster.RestoreService]; restoring {
+			health = append(health, restoreProblem)
+		}
 	}
 	err := s.Inspect(func(state State) error {
 		health = append(health, state.Balancer.Health(state.Cluster, state.Now)...)
@@ -61,6 +64,16 @@ func (s *Server) Health() (cluster.Health, error) {
 	})
 	return health.Sorted(), err
 }
+
+// restoreProblem is what the view of health shows from the first write of a restore until its end.
+var restoreProblem = cluster.Problem{
+	Kind: cluster.UnfinishedRestore, Critical: true,
+	What:   "a restore has not finished, so the cluster has only a part of the backup",
+	Remedy: "keep clients away; if kv restore has ended, do what its last line says, or run it again",
+}
+
+// Name returns Options.Name.
+func (s *Server) Name() string { return s.opts.Name }
 
 // storeReport returns the report that came with the heartbeat of a store. A store of TiKV sends none.
 func storeReport(ctx context.Context) (report cluster.StoreReport) {
@@ -72,14 +85,19 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 
 // sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out what this heartbeat may have ended:
 // the store's silence, and the problems of its previous report. With mustReport it adds the problem that makes the store
-// report its highest timestamp.
-func (s *Server) sendHealth(ctx context.Context, previous *cluster.StoreInfo, mustReport bool) {
+// report its highest timestamp. It also names the other stores that are out of space.
+func (s *Server) sendHealth(ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool) {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
-		return p.Store != previous.Store.ID || p.Kind == "disconnected" || p.Kind == "down" || previous.Stats.Problems.Has(p.Kind)
+		return p.Store != previous.Store.ID || p.Kind == cluster.Disconnected || p.Kind == cluster.Down || previous.Stats.Problems.Has(p.Kind)
 	})
 	for i, p := range health {
 		if len(p.Regions) > 0 { // the list may be too long for metadata
 			health[i].What, health[i].Regions = p.Subject()+": "+p.What, nil
+		}
+	}
+	for _, other := range stores {
+		if other.Store.ID != previous.Store.ID && other.Store.State != cluster.Tombstone && other.Stats.IsOutOfSpace() {
+			health = append(health, cluster.Problem{Kind: cluster.OutOfSpace, Store: other.Store.ID})
 		}
 	}
 	if mustReport {

@@ -86,7 +86,7 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
 	}
-	err = save(l, map[string]any{recordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids,
+	err = save(l, map[string]any{RecordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids,
 		recordRecovering: found.recovering})
 	if err != nil {
 		return nil, err

@@ -28,18 +28,25 @@ type Recovery struct {
 	ClusterID uint64
 }
 
+// Check returns an error if the recovery would overwrite another cluster, which has this record.
+func (r *Recovery) Check(found cluster.Meta) error {
+	if found.ClusterID != r.ClusterID && len(found.Stores) > 0 {
+		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: correct the id, or use an empty directory",
+			r.ClusterID, found.ClusterID)
+	}
+	return nil
+}
+
 // apply recovers the cluster in found. found may be empty, an old copy of the lost records, or the
 // records of a new cluster without stores.
 //
 // Timestamps and ids continue no lower than at the present time in milliseconds. That also covers
 // the ids of stores that never report, unless a thousand ids were allocated in every second.
 func (r *Recovery) apply(found *records, now time.Time) error {
+	if err := r.Check(found.meta); err != nil {
+		return invalidRecords{err}
+	}
 	if found.meta.ClusterID != r.ClusterID {
-		if len(found.meta.Stores) > 0 {
-			return invalidRecords{fmt.Errorf(
-				"cannot recover cluster %d in the directory of cluster %d, which has stores: use an empty directory",
-				r.ClusterID, found.meta.ClusterID)}
-		}
 		*found = records{meta: cluster.Meta{ClusterID: r.ClusterID}}
 	}
 	found.meta.Bootstrapped, found.recovering = true, true

@@ -5,9 +5,11 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/cluster"
 )
 
 // GetMembers lists the schedulers, and says which one leads, if this one knows it. Clients learn the cluster id from it, so it
@@ -17,7 +19,7 @@ func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*
 	members, leader, err := s.opts.Member.Members(ctx)
 	switch {
 	case err != nil:
-		return nil, toStatus(err)
+		return nil, toStatus(fmt.Errorf("%w: %w", cluster.ErrNoScheduler, err))
 	case s.ClusterID() == 0 || leader == nil && s.noElection.Load() != nil:
 		return nil, toStatus(s.noLeader(errors.New("the schedulers are starting")))
 	case leader != nil:

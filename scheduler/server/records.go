@@ -13,8 +13,10 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// RecordCluster is the name of the record that has the cluster.Meta, in JSON.
+const RecordCluster = "cluster"
+
 const (
-	recordCluster    = "cluster"    // cluster.Meta
 	recordTimestamp  = "timestamp"  // bound: all allocated timestamps are below it
 	recordIDs        = "ids"        // bound: all allocated ids are below it
 	recordSafePoint  = "safepoint"  // cluster.SafePoints
@@ -46,7 +48,7 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 	}
 	r := &records{}
 	fixed := map[string]any{
-		recordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints, recordSettings: &r.settings,
+		RecordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints, recordSettings: &r.settings,
 		recordRecovering: &r.recovering,
 	}
 	for name, value := range values {

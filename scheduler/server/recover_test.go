@@ -8,6 +8,7 @@ import (
 
 	"tinykv/proto/metapb"
 	"tinykv/proto/pdpb"
+	"tinykv/scheduler/cluster"
 	"tinykv/scheduler/server"
 )
 
@@ -20,7 +21,7 @@ func assertWaitsForStores(t *testing.T, r *running) {
 	assert.ErrorContains(t, err, "waits for the reports of the stores")
 	health, err := r.server.Health()
 	require.NoError(t, err)
-	assert.True(t, health.Has("recovering"), "%v", health)
+	assert.True(t, health.Has(cluster.Recovering), "%v", health)
 }
 
 func TestStoresJoinARecoveredCluster(t *testing.T) {

@@ -42,6 +42,15 @@ func (p *safePoints) update(change func(cluster.SafePoints) cluster.SafePoints) 
 	return next, nil
 }
 
+// SafePoints returns the safe point, and the services that hold it back now. Error: ErrNotLeader.
+func (s *Server) SafePoints() (cluster.SafePoints, error) {
+	l, err := s.leading()
+	if err != nil {
+		return cluster.SafePoints{}, err
+	}
+	return l.safePoints.get().WithoutExpired(l.now().Unix()), nil
+}
+
 // GetGCSafePoint returns the safe point, or 0 if there is none.
 func (s *Server) GetGCSafePoint(
 	_ context.Context, req *pdpb.GetGCSafePointRequest,

@@ -57,6 +57,9 @@ type Options struct {
 	API         cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
 	Checks      []Check     // run every two seconds, also while no scheduler leads
 
+	// Name is what the view of health calls this scheduler.
+	Name string
+
 	// HasTiDB reports whether TiDB has ever started on the cluster. nil: it has not.
 	HasTiDB func(context.Context) (bool, error)
 }
@@ -165,7 +168,7 @@ func (s *Server) noLeader(cause error) error {
 	if last := s.noElection.Load(); last != nil {
 		cause = *last
 	}
-	return fmt.Errorf("no scheduler leads: %w", cause)
+	return fmt.Errorf("%w: %w", cluster.ErrNoScheduler, cause)
 }
 
 // campaign leads whenever this member is elected, until the server closes.

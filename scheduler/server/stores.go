@@ -183,7 +183,7 @@ func (l *leader) updateMeta(decide func() (cluster.Change, error)) error {
 	if err := l.skipIDs(change.LastID); err != nil {
 		return err
 	}
-	records := map[string]any{recordCluster: change.Meta}
+	records := map[string]any{RecordCluster: change.Meta}
 	for _, r := range change.Regions {
 		records[regionRecord(r.ID)] = r
 	}
@@ -255,12 +255,13 @@ func (s *Server) StoreHeartbeat(
 	l.mu.Lock()
 	previous, _ := l.cluster.Store(stats.StoreID) // StoreHeartbeat returns the same error
 	err = l.cluster.StoreHeartbeat(stats, now.UnixMilli())
+	stores := l.cluster.Stores()
 	l.mu.Unlock()
 	mustReport := false
 	if err == nil {
 		mustReport, err = l.skipReported(ctx, &stats)
 	}
-	s.sendHealth(ctx, &previous, mustReport)
+	s.sendHealth(ctx, stores, &previous, mustReport)
 	h, err := s.reply(err)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func (t *timestamps) health() cluster.Health {
 		return nil
 	}
 	return cluster.Health{{
-		Kind: "timestamps-ahead",
+		Kind: cluster.TimestampsAhead,
 		What: fmt.Sprintf("timestamps are %v ahead of the scheduler's clock", lead.Round(time.Minute)),
 		Remedy: "set that clock if it is behind. Timestamps can't go back: transactions work as usual, " +
 			"but programs that read the date from a timestamp are wrong by that much",

@@ -7,11 +7,17 @@ import (
 	"time"
 )
 
+// baseLevelBytes is pebble's limit for the level into which it compacts L0.
+const baseLevelBytes = 64 << 20
+
 // Stats describe the files of an engine, and count its work since Open.
 type Stats struct {
 	DiskBytes uint64  // of all files
 	Tables    []int64 // by level
 	Syncs     uint64  // of all files
+
+	// NeededBytes estimates the free disk space that the next flushes and one compaction need.
+	NeededBytes uint64
 
 	Flushes, Compactions                        int64
 	CompactionReadBytes, CompactionWrittenBytes uint64
@@ -31,6 +37,8 @@ func (e *Engine) Stats() (Stats, error) {
 		DiskBytes: m.DiskSpaceUsage(), Syncs: e.disk.syncs.Load(), Flushes: m.Flush.Count, Compactions: m.Compact.Count,
 		PendingCompactionBytes: m.Compact.EstimatedDebt, Stalled: e.stalls.total(),
 	}
+	overlapping := min(m.Total().TablesSize-m.Levels[0].TablesSize, baseLevelBytes)
+	s.NeededBytes = m.MemTable.Size + uint64(m.Levels[0].TablesSize+max(overlapping, 0))
 	for _, level := range m.Levels {
 		s.Tables = append(s.Tables, level.TablesCount)
 		s.CompactionReadBytes += level.TableBytesRead

@@ -77,7 +77,7 @@ func (id Identity) check(want Wanted) error {
 
 // create makes a new data directory where there is none.
 func (d *Dir) create(want Wanted) (*Dir, error) {
-	entries, err := d.fs.List(d.path)
+	entries, err := atomicfile.List(d.fs, d.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
 	}
@@ -116,6 +116,9 @@ func (d *Dir) Snapshots() string { return d.file(snapshotsName) }
 
 // Probe returns the file that the store writes to see whether its disk works.
 func (d *Dir) Probe() string { return d.file("PROBE") }
+
+// Spare returns the file that holds disk space for a start on a full disk.
+func (d *Dir) Spare() string { return d.file("SPARE") }
 
 // Recovery returns the file that exists while a replicated store is stopped for the removal of failed stores.
 func (d *Dir) Recovery() string { return d.file(recoveryName) }

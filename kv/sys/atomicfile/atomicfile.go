@@ -45,8 +45,11 @@ func writeSynced(fs vfs.FS, path string, data []byte) error {
 }
 
 // MakeDir creates a directory and its missing parents durably. Without that, a power failure could take the directory away, with all
-// files that were synced in it.
+// files that were synced in it. It refuses what CheckLocal refuses.
 func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
+	if err := CheckLocal(path); err != nil {
+		return err
+	}
 	parent := filepath.Dir(filepath.Clean(path))
 	if _, err := fs.Stat(path); err == nil {
 		_ = SyncDir(fs, parent) // an earlier call may have crashed here; but the parent of a mount point may refuse

@@ -96,7 +96,7 @@ func (t *TLS) Check() (what, remedy string, critical bool) {
 	case left <= 0:
 		return fmt.Sprintf("the certificate %q has expired, and new connections fail", name), renew, true
 	case err != nil:
-		return "it keeps its old certificate, because the files can't be used", err.Error(), false
+		return "it keeps its old certificate, because the files can't be used: " + err.Error(), renew, false
 	case left < min(warningTime, end.Sub(c.first.NotBefore)/5):
 		return fmt.Sprintf("the certificate %q expires on %s", name, end.Format(time.RFC3339)), renew, false
 	}

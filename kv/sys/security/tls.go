@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,19 +105,6 @@ func (t *TLS) Scheme() string {
 		return "http"
 	}
 	return "https"
-}
-
-// CheckScheme returns an error for a URL with https if there is no TLS, and for any other URL if there is.
-func (t *TLS) CheckScheme(urls ...string) error {
-	for _, u := range urls {
-		switch secure := strings.HasPrefix(u, "https://"); {
-		case secure && t == nil:
-			return fmt.Errorf("%s needs TLS: set --ca-path, --cert-path and --key-path", u)
-		case !secure && t != nil:
-			return fmt.Errorf("%s would not use TLS: with --ca-path, begin all URLs with https://", u)
-		}
-	}
-	return nil
 }
 
 // Listener secures the connections of lis. The handshake is part of the first read or write, so the server's deadline bounds it.

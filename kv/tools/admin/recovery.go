@@ -29,6 +29,9 @@ import (
 // recoveryStepLimit bounds one step of one store. The longest ones apply the end of all its logs.
 const recoveryStepLimit = 10 * time.Minute
 
+// silentAfter is two heartbeats of a store.
+const silentAfter = 20 * time.Second
+
 var errNoStore = errors.New("no store is left: start a new cluster, and use kv restore")
 
 // Recovery removes failed stores from a cluster.
@@ -162,6 +165,9 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 			return nil, fmt.Errorf("store %d is a standalone store, which has no replicas: use kv restore", id)
 		case isFailed && err == nil:
 			return nil, fmt.Errorf("store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
+		case !isFailed && err != nil && r.sendsHeartbeats(ctx, id):
+			return nil, fmt.Errorf("store %d still sends heartbeats, but its status address %s does not answer: open that port "+
+				"to this machine; if the store has just failed, wait %v (%w)", id, s.Store.StatusAddress, silentAfter, err)
 		case !isFailed && err != nil:
 			return nil, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
 		case !isFailed:
@@ -185,6 +191,12 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 		return nil, fmt.Errorf("there is no store %d: see kv shell stores", failed[at])
 	}
 	return states, nil
+}
+
+// sendsHeartbeats reports whether the scheduler has heard from a store recently.
+func (r Recovery) sendsHeartbeats(ctx context.Context, id uint64) bool {
+	info, err := r.Scheduler.Store(ctx, id)
+	return err == nil && time.Since(time.UnixMilli(info.LastMillis)) < silentAfter
 }
 
 // plan makes a plan and shows it.

@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/sys/security"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // Scheduler is the part of the scheduler's client that Regions needs.
@@ -147,6 +148,24 @@ func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error
 	return health, err
 }
 
+// SafePoints returns the safe point of garbage collection, and the services that hold it back.
+func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
+	var res struct {
+		Bound    uint64 `json:"gc_safe_point"`
+		Services []struct {
+			Name    string `json:"service_id"`
+			Expires int64  `json:"expired_at"`
+			At      uint64 `json:"safe_point"`
+		} `json:"service_gc_safe_points"`
+	}
+	err := r.askScheduler(ctx, http.MethodGet, "/gc/safepoint", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&res) })
+	points := cluster.SafePoints{Bound: res.Bound, Services: map[string]cluster.ServiceSafePoint{}}
+	for _, s := range res.Services {
+		points.Services[s.Name] = cluster.ServiceSafePoint{At: s.At, Expires: s.Expires}
+	}
+	return points, err
+}
+
 func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	api, err := schedulerAPI(ctx, r.Scheduler)
 	if err != nil {
@@ -191,12 +210,17 @@ func retry(ctx context.Context, try func() error) (last error) {
 	}
 }
 
-// Status returns the status that each region's leader reports, by region id. Stores that don't answer are left out.
+// statusLimit is how long Status waits for the stores. One that hangs must not use up the caller's time.
+const statusLimit = time.Second
+
+// Status returns the status that each region's leader reports, by region id. Stores that don't answer soon are left out.
 func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error) {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
 	answers := make(chan statusapi.Status)
 	for _, info := range stores {
 		go func() {

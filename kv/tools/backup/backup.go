@@ -35,6 +35,9 @@ const (
 	renewInterval = time.Minute
 )
 
+// errCollected means that garbage collection has passed the timestamp of a backup.
+var errCollected = errors.New("may be deleted by now")
+
 // Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted backup of this cluster.
 func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	kinds, err := j.kinds(ctx)
@@ -51,6 +54,9 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 		return nil, err
 	}
 	lock, err := vfs.Default.Lock(filepath.Join(j.Dir, lockName))
+	if errors.As(err, new(*fs.PathError)) {
+		return nil, fmt.Errorf("cannot write to %s (%w): choose another directory, or change its permissions", j.Dir, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("another backup may be writing to %s: %w", j.Dir, err)
 	}
@@ -69,7 +75,7 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	})
 	stop()
 	if err != nil {
-		return nil, fmt.Errorf("%w; run the command again within an hour to continue", err)
+		return nil, j.adviseBackup(ctx, m, err)
 	}
 	m.Complete, m.Starts, m.Files = true, nil, slices.Concat(files...)
 	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
@@ -80,12 +86,24 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	return m, nil
 }
 
+// adviseBackup adds what to do to an error in the middle of a backup.
+func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
+	if expired := j.hold(ctx, m, holdTime); errors.Is(expired, errCollected) {
+		return expired
+	}
+	advice := adviseRetry(err)
+	if errors.As(err, new(*fs.PathError)) {
+		advice = "repair that directory or make room in it, then run the command again to continue"
+	}
+	return fmt.Errorf("%w; %s, within an hour", err, advice)
+}
+
 // interrupted returns the manifest of the backup to continue, or nil if the directory is empty.
 func (j Job) interrupted() (*Manifest, error) {
 	m, err := loadManifest(j.Dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		names, err := vfs.Default.List(j.Dir)
+		names, err := atomicfile.List(vfs.Default, j.Dir)
 		if slices.ContainsFunc(names, func(name string) bool { return name != lockName && name != manifestName+atomicfile.TempSuffix }) {
 			return nil, fmt.Errorf("%s is not empty: choose another directory", j.Dir)
 		}
@@ -137,7 +155,7 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 	}
 	safePoint, err := j.Client.Scheduler().SafePoint(ctx)
 	if err == nil && max(least, safePoint) >= m.TS {
-		return fmt.Errorf("the versions at timestamp %d may be deleted by now: remove %s, and begin again", m.TS, j.Dir)
+		return fmt.Errorf("the versions at timestamp %d %w: remove %s, and begin again", m.TS, errCollected, j.Dir)
 	}
 	return err
 }

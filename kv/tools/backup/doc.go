@@ -16,6 +16,6 @@
 //  2. A file has its name only when it is complete and durable. The manifest lists the files only when all of them are.
 //  3. Restore reads all files, and looks at the cluster, before it writes anything.
 //  4. From its first write until it has read everything back, a restore keeps a mark in the cluster. Only that lets a restore go on
-//     in a cluster that isn't empty, and only with the same backup.
+//     in a cluster that isn't empty, and only with the same backup. The view of health shows that time, too.
 //  5. A restored pair has a new commit timestamp, above the backup's. So no old delete in the cluster can hide it.
 package backup

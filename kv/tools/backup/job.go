@@ -94,6 +94,14 @@ func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	return err
 }
 
+// adviseRetry returns what to do after an error that doesn't concern the backup's own files.
+func adviseRetry(err error) string {
+	if errors.Is(err, context.Canceled) {
+		return "run the command again to continue"
+	}
+	return "repair what kv shell status names, then run the command again to continue"
+}
+
 // parallel calls do for 0 to n-1, and shows the progress. do adds the bytes that it has handled.
 func (j Job) parallel(ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error) error {
 	var done, bytes atomic.Uint64

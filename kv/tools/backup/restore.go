@@ -1,6 +1,6 @@
 // Restore.
 //
-//	check the cluster and all files ──► mark ──► timestamps ──► split, scatter ──► each file: write, read back ──► remove the mark
+//	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter ──► each file: write, read back ──► remove the mark
 //
 // After an interruption it reads each file's range back first, and writes only the files that differ.
 
@@ -15,7 +15,6 @@ import (
 	"io/fs"
 	"iter"
 	"math"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,6 +23,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/txn/mvcc"
+	"tinykv/scheduler/cluster"
 )
 
 const (
@@ -42,30 +42,56 @@ var errDiffers = errors.New("the cluster differs from the backup")
 // Restore loads the directory into the cluster, which must be empty, or hold an interrupted restore of this backup. Raw pairs expire
 // when they would have in the old cluster.
 func (j Job) Restore(ctx context.Context) (*Manifest, error) {
-	m, err := loadManifest(j.Dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s holds no backup: it has no %s", j.Dir, manifestName)
-	case err != nil:
+	m, err := j.loadComplete()
+	if err != nil {
 		return nil, err
-	case !m.Complete:
-		return nil, fmt.Errorf("the backup in %s is incomplete: finish it with kv backup, or use another one", j.Dir)
 	}
 	mark := fmt.Appendf(nil, "cluster %d at timestamp %d", m.ClusterID, m.TS)
 	if _, err := j.checkCluster(ctx, m, mark); err != nil {
 		return nil, err
 	}
-	if err := j.checkFiles(ctx, m); err != nil {
+	resumed, err := j.prepare(ctx, m, mark)
+	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was written", err)
 	}
-	resumed, err := j.checkCluster(ctx, m, mark) // again, because that took long
-	if err != nil {
-		return nil, err
-	}
 	if err := j.load(ctx, m, mark, resumed); err != nil {
-		return nil, fmt.Errorf("%w; the cluster has a part of the backup: run the command again to continue", err)
+		return nil, fmt.Errorf("%w; the cluster has a part of the backup: %s", err, adviseRestore(err))
 	}
 	return m, nil
+}
+
+// prepare does all that can refuse a backup. resumed says that the cluster has the mark.
+func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
+	stored, err := j.checkFiles(ctx, m)
+	if err != nil {
+		return false, err
+	}
+	if resumed, err = j.checkCluster(ctx, m, mark); err != nil { // again, because that took long
+		return false, err
+	}
+	if !resumed { // otherwise an unknown part of the backup already takes its room
+		if err := j.checkRoom(ctx, stored); err != nil {
+			return false, err
+		}
+	}
+	now, err := j.timestamp(ctx)
+	if err == nil && now <= m.TS {
+		err = admin.Regions{Scheduler: j.Client.Scheduler(), TLS: j.TLS}.AdvanceTimestamps(ctx, m.TS)
+	}
+	return resumed, err
+}
+
+// adviseRestore returns what to do after an error in the middle of a restore.
+func adviseRestore(err error) string {
+	switch {
+	case errors.Is(err, errDiffers):
+		return "stop that client, delete the key, and run the command again"
+	case errors.Is(err, backupfile.ErrDamaged), errors.As(err, new(*fs.PathError)):
+		return "repair the backup from a copy and run the command again, or restore another backup into a new cluster"
+	case errors.Is(err, client.ErrRefused):
+		return "another run would be refused too: restore into a new cluster"
+	}
+	return adviseRetry(err)
 }
 
 // checkCluster returns an error unless the cluster can take the backup. resumed says that it has the mark.
@@ -96,43 +122,19 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 	return false, nil
 }
 
-// checkFiles reads all files, and compares them with the manifest.
-func (j Job) checkFiles(ctx context.Context, m *Manifest) error {
-	return j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
-		bytes.Add(m.Files[i].Bytes)
-		return j.readExactly(m.Files[i], func(backupfile.Pair) error { return ctx.Err() })
-	})
-}
-
-// readExactly calls visit for each pair of a file. It is an error if the file is not the one that the manifest describes.
-func (j Job) readExactly(f File, visit func(backupfile.Pair) error) error {
-	found, err := f.read(j.Dir, visit)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w: %s is missing", backupfile.ErrDamaged, f.Name)
-	case err == nil && !reflect.DeepEqual(found, f):
-		return fmt.Errorf("%w: %s is not the file that %s describes", backupfile.ErrDamaged, f.Name, manifestName)
-	}
-	return err
-}
-
 func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
 	if resumed {
 		fmt.Fprintln(j.Out, "continuing an interrupted restore")
 	} else if err := j.retry(ctx, func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }); err != nil {
 		return err
 	}
-	now, err := j.timestamp(ctx)
-	if err == nil && now <= m.TS {
-		err = admin.Regions{Scheduler: j.Client.Scheduler(), TLS: j.TLS}.AdvanceTimestamps(ctx, m.TS)
-	}
-	if err != nil {
+	if err := j.announce(ctx, math.MaxInt64); err != nil {
 		return err
 	}
 	if err := j.split(ctx, m); err != nil { // a standalone store has one region, and other stores split theirs when they grow
 		fmt.Fprintln(j.Out, "not all regions are split and scattered in advance:", err)
 	}
-	err = j.parallel(ctx, "restored files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
+	err := j.parallel(ctx, "restored files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
 		f := m.Files[i]
 		compare := func() error { return j.retry(ctx, func() error { return j.compare(ctx, f) }) }
 		if resumed {
@@ -148,7 +150,19 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err != nil {
 		return err
 	}
+	if err := j.announce(ctx, 0); err != nil { // first, because without the mark no later run could do it
+		return err
+	}
 	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
+}
+
+// announce makes the view of health show an unfinished restore for some seconds; 0 ends that.
+func (j Job) announce(ctx context.Context, seconds int64) error {
+	now, err := j.timestamp(ctx)
+	if err == nil {
+		_, err = j.Client.Scheduler().HoldSafePoint(ctx, cluster.RestoreService, now, seconds)
+	}
+	return err
 }
 
 // split begins a region at the first key of each file, and spreads the new regions over the stores.

@@ -5,7 +5,10 @@ package shell
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,11 +16,12 @@ import (
 
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 func clusterCommands() []command {
 	return []command{
-		{name: "status", short: "summarize the cluster, and list its problems", run: runStatus},
+		{name: "status", short: "summarize the cluster, and list its problems", long: "It fails if a problem is critical.", run: runStatus},
 		{name: "members", short: "list the schedulers", run: runMembers},
 		{name: "stores", short: "list the stores", run: runStores},
 		{
@@ -56,6 +60,12 @@ func (t tableResult) text() string {
 	return joinLines(text, t.footer)
 }
 
+// errCritical is the error of status, after it has printed its result.
+var errCritical = errors.New("the cluster has a critical problem")
+
+// timestampLimit is how long status waits for a timestamp. A scheduler that recovers grants none.
+const timestampLimit = time.Second
+
 func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	members, err := s.opts.Cluster.Members(ctx)
 	if err != nil {
@@ -69,7 +79,7 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	ts, err := s.opts.Cluster.Timestamp(ctx)
+	safePoints, err := s.opts.Regions.SafePoints(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -81,15 +91,48 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	if len(health) > 0 {
 		summary = health[0].Severity()
 	}
+	if health.Critical() {
+		err = errCritical
+	}
 	return tableResult{Columns: []string{"NAME", "VALUE"}, Problems: health, Rows: [][]string{
 		{"cluster", strconv.FormatUint(members.ClusterID, 10)},
 		{"schedulers", fmt.Sprintf("%d, leader %s at %s", len(members.Members), members.Leader.Name,
 			strings.Join(members.Leader.URLs, ","))},
 		{"stores", strconv.Itoa(len(stores))},
 		{"regions", countText(len(regions), maxRegionsShown)},
-		{"timestamp", formatTimestamp(ts)},
+		{"timestamp", s.timestampText(ctx)},
+		{"safe point", safePointText(safePoints)},
 		{"health", summary},
-	}}, nil
+	}}, err
+}
+
+func (s *Shell) timestampText(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, timestampLimit)
+	defer cancel()
+	ts, err := s.opts.Cluster.Timestamp(ctx)
+	if err != nil {
+		return "?"
+	}
+	return formatTimestamp(ts)
+}
+
+// safePointText returns the safe point, and the services that hold it back.
+func safePointText(points cluster.SafePoints) string {
+	text := "none yet"
+	if points.Bound != 0 {
+		text = formatTimestamp(scheduler.TimestampFromUint64(points.Bound))
+	}
+	for _, name := range slices.Sorted(maps.Keys(points.Services)) {
+		if name == cluster.GCWorker {
+			continue
+		}
+		hold := points.Services[name]
+		text += fmt.Sprintf("; %s holds it at %d", name, hold.At)
+		if hold.Expires != math.MaxInt64 {
+			text += " until " + time.Unix(hold.Expires, 0).Format(time.DateTime)
+		}
+	}
+	return text
 }
 
 func countText(n, limit int) string {
@@ -186,7 +229,7 @@ func stateName(s scheduler.Store, health scheduler.Health) string {
 	}
 	for _, p := range health {
 		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) { // a store's own problem explains its replicas' problems
-			kinds = append(kinds, p.Kind)
+			kinds = append(kinds, p.Kind.String())
 		}
 	}
 	return cmp.Or(strings.Join(kinds, ","), "up")

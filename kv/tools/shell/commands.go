@@ -12,18 +12,19 @@ import (
 
 // command is an entry of the table.
 type command struct {
-	name    string
-	aliases []string
-	args    string   // for help: KEY VALUE
-	choices []string // possible values of the argument, if they are known
-	min     int      // fewest arguments
-	max     int      // most arguments; -1: any number
-	flags   []flag
-	raw     bool   // it works on raw pairs only, and not in a transaction
-	short   string // one line
-	long    string // more lines; may be empty
-	example []string
-	run     func(ctx context.Context, s *Shell, in input) (result, error)
+	name      string
+	aliases   []string
+	args      string   // for help: KEY VALUE
+	choices   []string // possible values of the argument, if they are known
+	min       int      // fewest arguments
+	max       int      // most arguments; -1: any number
+	flags     []flag
+	raw       bool   // it works on raw pairs only, and not in a transaction
+	unlimited bool   // its arguments say how long it takes, so Options.Timeout doesn't bound it
+	short     string // one line
+	long      string // more lines; may be empty
+	example   []string
+	run       func(ctx context.Context, s *Shell, in input) (result, error)
 }
 
 // flag is --name, or --name VALUE, anywhere after the name of a command.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // Processes are the stores of a cluster that the shell can kill, pause and cut off. Their errors have one line.
@@ -95,9 +96,9 @@ func processCommands(p Processes) []command {
 			long: "A leader that is resumed still believes that it leads, until it hears from the others.", run: now(p.Pause)}),
 		one(command{name: "resume", short: "resume a paused store", run: now(p.Resume)}),
 		{name: "fill", args: "N", min: 1, max: 1, short: "write the key fill N times, to fill the log", example: []string{"fill 500"},
-			run: runFill},
+			unlimited: true, run: runFill},
 		{name: "sleep", args: "DURATION", min: 1, max: 1, short: "wait, for example until idle regions hibernate", example: []string{"sleep 3s"},
-			run: runSleep},
+			unlimited: true, run: runSleep},
 	}
 	if len(ids) == 1 {
 		return commands
@@ -125,7 +126,7 @@ func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, 
 	defer cancel()
 	health, err := ask(ctx)
 	if err != nil {
-		return scheduler.Health{{Kind: "no-scheduler", Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"}}
+		return scheduler.Health{{Kind: cluster.NoScheduler, Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"}}
 	}
 	return health
 }
@@ -136,7 +137,10 @@ func runFill(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, fmt.Errorf("fill %s: use a number, such as 500", truncate(in.args[0]))
 	}
 	for i := range n {
-		if err := s.kv().PutTTL(ctx, []byte("fill"), strconv.AppendUint(nil, i+1, 10), 0); err != nil {
+		ctx, cancel := s.withTimeout(ctx)
+		err := s.kv().PutTTL(ctx, []byte("fill"), strconv.AppendUint(nil, i+1, 10), 0)
+		cancel()
+		if err != nil {
 			return nil, fmt.Errorf("after %d writes: %w", i, err)
 		}
 	}

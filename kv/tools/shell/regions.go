@@ -15,8 +15,8 @@ import (
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	"tinykv/kv/txn/mvcc/memcomparable"
-	"tinykv/scheduler/balance"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // maxRegionsShown bounds the list of regions.
@@ -191,7 +191,7 @@ func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []sche
 	leaderless := map[uint64]bool{}
 	for _, p := range health {
 		for _, id := range p.Regions {
-			leaderless[id] = leaderless[id] || p.Kind == balance.NoLeader || p.Kind == balance.NoMajority
+			leaderless[id] = leaderless[id] || p.Kind == cluster.NoLeader || p.Kind == cluster.NoMajority
 		}
 	}
 	t.Columns = []string{"REGION", "START", "END", "SIZE", "EPOCH", "STORES", "LEADER"}

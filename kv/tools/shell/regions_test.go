@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"tinykv/kv/sys/failpoint"
 	"tinykv/kv/txn/mvcc/memcomparable"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // record records a command on regions.
@@ -28,12 +30,30 @@ func (m *memoryCluster) Health(context.Context) (scheduler.Health, error) {
 	return slices.Clone(m.health), nil
 }
 
+func (m *memoryCluster) SafePoints(context.Context) (cluster.SafePoints, error) {
+	return cluster.SafePoints{Bound: 5, Services: map[string]cluster.ServiceSafePoint{
+		cluster.GCWorker: {At: 9, Expires: math.MaxInt64}, "backup-8": {At: 7, Expires: 1e9},
+	}}, nil
+}
+
+func TestStatusShowsWhatHoldsTheSafePoint(t *testing.T) {
+	assert.Regexp(t, `safe point +5 [^;]*; backup-8 holds it at 7 until 2001-[^;]*\n`, runLines(t, newMemoryCluster(), "status"))
+}
+
+func TestStatusFailsOnlyForACriticalProblem(t *testing.T) {
+	m := newMemoryCluster()
+	m.health = scheduler.Health{{Kind: cluster.LowSpace}}
+	assert.NotContains(t, runLines(t, m, "status"), "error:")
+	m.health[0].Critical = true
+	assert.Contains(t, runLines(t, m, "status"), "error: the cluster has a critical problem")
+}
+
 func TestCommandsShowTheViewOfHealth(t *testing.T) {
 	m := newMemoryCluster()
 	assert.Regexp(t, `health +ok`, runLines(t, m, "status"))
 	m.health = scheduler.Health{
-		{Kind: "disconnected", Critical: true, Store: 1, What: "no heartbeat", Remedy: "start it"},
-		{Kind: "no-majority", Critical: true, Regions: []uint64{2}, What: "no majority", Remedy: "start them"},
+		{Kind: cluster.Disconnected, Critical: true, Store: 1, What: "no heartbeat", Remedy: "start it"},
+		{Kind: cluster.NoMajority, Critical: true, Regions: []uint64{2}, What: "no majority", Remedy: "start them"},
 	}
 	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`, runLines(t, m, "status"))
 	assert.Regexp(t, `kv:1 +disconnected .*\ncritical: store 1: no heartbeat; start it\n$`, runLines(t, m, "stores"))

@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/node/statusapi"
 	"tinykv/kv/region"
 	scheduler "tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 // KV is the part of client.Raw that the shell uses.
@@ -49,6 +50,7 @@ type Cluster interface {
 // Regions changes the leaders and replicas of regions, and asks for their status and health. It is an admin.Regions.
 type Regions interface {
 	Health(ctx context.Context) (scheduler.Health, error)
+	SafePoints(ctx context.Context) (cluster.SafePoints, error)
 	Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error)
 	TransferLeader(ctx context.Context, region, store uint64) error
 	AddPeer(ctx context.Context, region, store uint64) error
@@ -117,16 +119,24 @@ func (s *Shell) Run(ctx context.Context, words []Word) error {
 	if s.txn != nil && c.raw {
 		return fmt.Errorf("%s works on raw pairs: end the transaction first, with commit or rollback", c.name)
 	}
-	if s.opts.Timeout > 0 {
+	if !c.unlimited {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.opts.Timeout)
+		ctx, cancel = s.withTimeout(ctx)
 		defer cancel()
 	}
 	res, err := c.run(ctx, s, in)
-	if err != nil {
+	if err != nil && !errors.Is(err, errCritical) {
 		return err
 	}
-	return s.write(res)
+	return errors.Join(s.write(res), err)
+}
+
+// withTimeout bounds ctx by the time of one command.
+func (s *Shell) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.opts.Timeout <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, s.opts.Timeout)
 }
 
 // RunLine parses a line and runs it.

@@ -129,7 +129,7 @@ func (c *Cluster) awaitReplicas() error {
 func (c *Cluster) StartSchedulers() error {
 	var peers []string
 	for _, s := range c.schedulers {
-		peers = append(peers, s.name+"="+c.URL(s.peer.String()))
+		peers = append(peers, s.peer.String())
 	}
 	failures := make([]error, len(c.schedulers))
 	var wait sync.WaitGroup
@@ -137,17 +137,17 @@ func (c *Cluster) StartSchedulers() error {
 		if s.process != nil && s.process.Running() {
 			continue
 		}
-		arguments := []string{"--name", s.name, "--listen-client-urls", c.URL(s.addr.String())}
+		arguments := []string{"scheduler", "--addr", s.addr.String()}
 		arguments = append(arguments, "--data-dir", c.dir(s.name))
 		arguments = append(arguments, c.options.TLS.Flags()...)
 		if c.options.API != "" {
 			arguments = append(arguments, "--api", c.options.API)
 		}
 		if len(peers) > 1 {
-			arguments = append(arguments, "--listen-peer-urls", c.URL(s.peer.String()), "--initial-cluster", strings.Join(peers, ","))
+			arguments = append(arguments, "--peer-addr", s.peer.String(), "--peers", strings.Join(peers, ","))
 		}
 		wait.Go(func() {
-			s.process, _, failures[i] = launch(c.ctx, s.name, c.dir(s.name), c.programs.Scheduler, arguments...)
+			s.process, _, failures[i] = launch(c.ctx, s.name, c.dir(s.name), c.programs.Server, arguments...)
 		})
 	}
 	wait.Wait()

@@ -38,12 +38,12 @@ const (
 	anyPort    = "127.0.0.1:0"
 )
 
-// Programs are the paths of the servers' executables.
-type Programs struct{ Server, Scheduler string }
+// Programs has the path of the executable kv.
+type Programs struct{ Server string }
 
 // In returns the programs that Build has put into dir.
 func In(dir string) Programs {
-	return Programs{Server: filepath.Join(dir, "kv"), Scheduler: filepath.Join(dir, "scheduler")}
+	return Programs{Server: filepath.Join(dir, "kv")}
 }
 
 // Build compiles the programs of this tree into dir.
@@ -52,7 +52,7 @@ func Build(ctx context.Context, dir string) (Programs, error) {
 	if err != nil {
 		return Programs{}, err
 	}
-	return In(dir), launcher.Build(ctx, root, dir+string(filepath.Separator), "./kv", "./scheduler")
+	return In(dir), launcher.Build(ctx, root, dir+string(filepath.Separator), "./kv")
 }
 
 // moduleRoot returns the directory of the module tinykv, three levels above this module's.

@@ -1,10 +1,9 @@
-// The scheduler as a process: this test binary runs main if an environment variable is set.
+// The scheduler as a process.
 
 package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,28 +28,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tinykv/kv/sys/launcher"
+	"tinykv/kv/sys/listener"
 	"tinykv/scheduler/client"
 )
 
-const (
-	asProgram = "SCHEDULER_TEST_AS_PROGRAM"
-	anyPort   = "http://127.0.0.1:0"
-)
+var leaderKills = flag.Int("leader-kills", 0, "kill the leader of the schedulers this many times, and check how soon the next one serves")
 
-var kills = flag.Int("kills", 0, "kill the leader this many times, and check how soon the next one serves")
-
-func init() {
-	if os.Getenv(asProgram) != "" {
-		main()
-		os.Exit(0)
-	}
-}
-
-// launch starts a scheduler, with a proxy that doesn't exist. The end of the test kills it.
-func launch(t testing.TB, args ...string) *launcher.Process {
+// launchScheduler starts a scheduler, with a proxy that doesn't exist. The end of the test kills it.
+func launchScheduler(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
 	env := []string{asProgram + "=1", "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy="}
-	p, err := launcher.Start(launcher.Program{Env: env}, filepath.Join(t.TempDir(), "log"), args...)
+	p, err := launcher.Start(launcher.Program{Env: env}, filepath.Join(t.TempDir(), "log"), append([]string{"scheduler"}, args...)...)
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return p
@@ -64,30 +52,21 @@ func awaitAddress(t testing.TB, p *launcher.Process) string {
 	return fields["scheduler"]
 }
 
-// awaitExit returns the exit status of a scheduler, or -1 if a signal has killed it.
-func awaitExit(t *testing.T, p *launcher.Process) int {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	status, err := p.Wait(ctx)
-	require.NoError(t, err, p.Log())
-	return status
-}
-
-// gRPC waits two minutes for a client that has connected and sends nothing. The process of this test has one minute.
+// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler has one minute.
 func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
-	p := launch(t, "--data-dir", t.TempDir(), "--listen-client-urls", anyPort)
+	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", anyPort)
 	silent, err := net.Dial("tcp", awaitAddress(t, p))
 	require.NoError(t, err)
 	defer silent.Close()
-	p.Signal(syscall.SIGTERM)
-	assert.Zero(t, awaitExit(t, p), p.Log())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	assert.NoError(t, p.Stop(ctx), p.Log())
 }
 
 func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	dir, last := t.TempDir(), uint64(0)
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT} {
-		p := launch(t, "--data-dir", dir, "--listen-client-urls", anyPort)
+		p := launchScheduler(t, "--data-dir", dir, "--addr", anyPort)
 		pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
 		require.NoError(t, err)
 		for range 100 {
@@ -102,37 +81,33 @@ func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	}
 }
 
-// freeURL returns a URL that no other test takes.
-func freeURL(t *testing.T) string {
+// freeAddr returns an address that no other test takes.
+func freeAddr(t *testing.T) string {
 	t.Helper()
 	addr, err := launcher.Reserve()
 	require.NoError(t, err)
 	t.Cleanup(addr.Release)
-	return "http://" + addr.String()
+	return addr.String()
 }
 
-// byName replaces the address in URLs by a name. Go would use a proxy for it: only the spelling "localhost" is exempt.
-func byName(urls string) string { return strings.ReplaceAll(urls, "127.0.0.1", "LocalHost") }
+// byName is a name of this machine. Go would use a proxy for it: only the spelling "localhost" is exempt.
+const byName = "LocalHost"
 
 // group is three schedulers of one cluster.
 type group struct {
-	args      [3][]string
-	urls      [3]string // for clients
-	processes [3]*launcher.Process
+	addrs, peers [3]string // for clients, and for each other
+	dirs         [3]string
+	processes    [3]*launcher.Process
 }
 
 func launchGroup(t *testing.T) *group {
 	t.Helper()
 	g := &group{}
-	var peers [3]string
-	for i := range peers {
-		g.urls[i], peers[i] = freeURL(t), freeURL(t)
+	for i := range g.peers {
+		g.place(t, i)
 	}
-	all := byName(fmt.Sprintf("0=%s,1=%s,2=%s", peers[0], peers[1], peers[2]))
-	for i := range peers {
-		g.args[i] = []string{"--name", fmt.Sprint(i), "--data-dir", t.TempDir(), "--listen-client-urls", g.urls[i],
-			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", byName(peers[i]), "--initial-cluster", all}
-		g.processes[i] = launch(t, g.args[i]...)
+	for i := range g.peers {
+		g.launch(t, i)
 	}
 	for _, p := range g.processes {
 		awaitAddress(t, p)
@@ -140,12 +115,24 @@ func launchGroup(t *testing.T) *group {
 	return g
 }
 
+// place gives a scheduler new addresses, and an empty directory.
+func (g *group) place(t *testing.T, i int) {
+	named := func() string { return strings.Replace(freeAddr(t), "127.0.0.1", byName, 1) }
+	g.addrs[i], g.peers[i], g.dirs[i] = named(), named(), t.TempDir()
+}
+
+func (g *group) launch(t *testing.T, i int) *launcher.Process {
+	g.processes[i] = launchScheduler(t, "--data-dir", g.dirs[i], "--addr", g.addrs[i],
+		"--peer-addr", g.peers[i], "--peers", strings.Join(g.peers[:], ","))
+	return g.processes[i]
+}
+
 // killLeader ends the leader with kill -9, and returns its number.
 func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	t.Helper()
 	members, err := pd.Members(t.Context())
 	require.NoError(t, err)
-	leader := slices.Index(g.urls[:], members.Leader.URLs[0])
+	leader := slices.Index(g.peers[:], members.Leader.Name)
 	g.processes[leader].Kill()
 	return leader
 }
@@ -153,7 +140,7 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	t.Parallel() // it mostly waits
 	g := launchGroup(t)
-	pd, err := client.New(client.Options{Addrs: g.urls[:]})
+	pd, err := client.New(client.Options{Addrs: g.addrs[:]})
 	require.NoError(t, err)
 	defer pd.Close()
 
@@ -200,20 +187,19 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 		})
 	}
 	var outages []time.Duration
-	for range max(2, *kills) {
+	for range max(2, *leaderKills) {
 		killed := g.killLeader(t, pd)
 		began := time.Now()
 		require.NoError(t, allocate())
 		outages = append(outages, time.Since(began).Round(time.Millisecond))
-		g.processes[killed] = launch(t, g.args[killed]...)
-		awaitAddress(t, g.processes[killed])
+		awaitAddress(t, g.launch(t, killed))
 	}
 	close(done)
 	require.NoError(t, callers.Wait())
 	slices.Sort(outages)
 	median, longest := outages[len(outages)/2], slices.Max(outages)
 	t.Logf("%d kills, %d ids and timestamps: the next leader served after %v in the median, and %v at most", len(outages), len(ids), median, longest)
-	if *kills > 0 {
+	if *leaderKills > 0 {
 		assert.Less(t, median, 5*time.Second)
 		assert.Less(t, longest, 10*time.Second)
 	}
@@ -235,38 +221,21 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	g := launchGroup(t)
-	pd, err := client.New(client.Options{Addrs: g.urls[:]})
+	pd, err := client.New(client.Options{Addrs: g.addrs[:]})
 	require.NoError(t, err)
 	defer pd.Close()
 	members, err := pd.Members(ctx)
 	require.NoError(t, err)
 
-	etcd := connectToEtcd(t, members.Leader.URLs[0])
-	// change repeats a request until etcd has that many members. A request that fails may have taken effect.
-	change := func(want int, request func() error) (all []*etcdserverpb.Member) {
-		require.EventuallyWithT(t, func(c *assert.CollectT) {
-			refusal := request()
-			list, err := etcd.MemberList(ctx)
-			require.NoError(c, err)
-			require.Len(c, list.Members, want, "etcd has answered: %v", refusal)
-			all = list.Members
-		}, time.Minute, 100*time.Millisecond)
-		return all
+	first := slices.Index(g.peers[:], members.Leader.Name)
+	for _, i := range []int{(first + 1) % 3, (first + 2) % 3} {
+		g.processes[i].Kill()
+		awaitRemedy(t, nil, g.addrs[first], "scheduler-down", "start it with an empty --data-dir")
+		g.place(t, i)
+		awaitAddress(t, g.launch(t, i))
+		awaitHealthy(t, nil, g.addrs[first])
 	}
-	for _, old := range members.Members {
-		if old.ID == members.Leader.ID {
-			continue
-		}
-		change(2, func() error { _, err := etcd.MemberRemove(ctx, old.ID); return err })
-		peer, name := freeURL(t), "new"+old.Name
-		var all []string
-		for _, m := range change(3, func() error { _, err := etcd.MemberAdd(ctx, []string{peer}); return err }) {
-			all = append(all, cmp.Or(m.Name, name)+"="+m.PeerURLs[0])
-		}
-		awaitAddress(t, launch(t, "--name", name, "--data-dir", t.TempDir(), "--listen-client-urls", anyPort, "--listen-peer-urls", peer,
-			"--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "existing"))
-	}
-	g.processes[slices.Index(g.urls[:], members.Leader.URLs[0])].Kill()
+	g.processes[first].Kill()
 	_, err = pd.Timestamp(ctx)
 	assert.NoError(t, err)
 }
@@ -275,27 +244,27 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	t.Parallel() // it mostly waits
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	url := freeURL(t)
-	args := []string{"--data-dir", t.TempDir(), "--listen-client-urls", url}
-	p := launch(t, args...)
+	addr := freeAddr(t)
+	args := []string{"--data-dir", t.TempDir(), "--addr", addr}
+	p := launchScheduler(t, args...)
 	awaitAddress(t, p)
-	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, url).ActiveConnection()).Alarm(ctx, &etcdserverpb.AlarmRequest{
+	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, addr).ActiveConnection()).Alarm(ctx, &etcdserverpb.AlarmRequest{
 		Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE,
 	})
 	require.NoError(t, err)
 	p.Kill()
 
-	p = launch(t, args...)
+	p = launchScheduler(t, args...)
 	const remedy = "etcdctl alarm disarm"
 	require.Eventually(t, func() bool { return strings.Contains(p.Log(), remedy) }, time.Minute, 10*time.Millisecond, "the log has no remedy")
-	res, err := http.Get(url + "/healthz")
+	res, err := http.Get("http://" + addr + "/healthz")
 	require.NoError(t, err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	require.NoError(t, err)
 	assert.Contains(t, string(body), remedy)
 
-	_, err = connectToEtcd(t, url).AlarmDisarm(ctx, &clientv3.AlarmMember{})
+	_, err = connectToEtcd(t, addr).AlarmDisarm(ctx, &clientv3.AlarmMember{})
 	require.NoError(t, err)
 	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
 	require.NoError(t, err)
@@ -306,7 +275,7 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 
 // BenchmarkTimestampsOfAProcess has 256 callers for each processor, which share one client.
 func BenchmarkTimestampsOfAProcess(b *testing.B) {
-	p := launch(b, "--data-dir", b.TempDir(), "--listen-client-urls", anyPort)
+	p := launchScheduler(b, "--data-dir", b.TempDir(), "--addr", anyPort)
 	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(b, p)}})
 	require.NoError(b, err)
 	defer pd.Close()
@@ -325,7 +294,7 @@ func BenchmarkTimestampsOfAProcess(b *testing.B) {
 
 func TestLostDirectoryIsRecovered(t *testing.T) {
 	start := func(args ...string) (*launcher.Process, string) {
-		p := launch(t, append(args, "--listen-client-urls", anyPort)...)
+		p := launchScheduler(t, append(args, "--addr", anyPort)...)
 		return p, awaitAddress(t, p)
 	}
 	connect := func(addr string, cluster uint64) *client.Client {
@@ -365,8 +334,8 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 	for file, damage := range map[string]struct{ at, bytes int }{
 		"member/snap/db": {0, 16 << 10}, "member/wal/*.wal": {40, 1},
 	} {
-		args := []string{"--data-dir", t.TempDir(), "--listen-client-urls", anyPort}
-		p := launch(t, args...)
+		args := []string{"--data-dir", t.TempDir(), "--addr", anyPort}
+		p := launchScheduler(t, args...)
 		awaitAddress(t, p)
 		p.Kill()
 		found, err := filepath.Glob(filepath.Join(args[1], file))
@@ -377,7 +346,7 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 		_, err = f.WriteAt(bytes.Repeat([]byte("x"), damage.bytes), int64(damage.at))
 		require.NoError(t, errors.Join(err, f.Close()))
 
-		p = launch(t, args...)
+		p = launchScheduler(t, args...)
 		assert.Equal(t, 1, awaitExit(t, p), file)
 		assert.Contains(t, p.Log(), "--recover-cluster", file)
 		assert.Contains(t, p.Log(), args[1], file)
@@ -385,32 +354,38 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestStartErrors(t *testing.T) {
+func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer lis.Close()
 	foreign, untouched := t.TempDir(), filepath.Join(t.TempDir(), "new")
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "thesis.tex"), nil, 0o644))
+	peer := freeAddr(t)
+	inGroup := []string{"--data-dir", untouched, "--addr", anyPort, "--peer-addr", peer, "--peers"}
 	for name, c := range map[string]struct {
 		args []string
 		want string
 	}{
-		"no directory":    {nil, "--data-dir"},
-		"port in use":     {[]string{"--data-dir", untouched, "--listen-client-urls", "http://" + lis.Addr().String()}, "address already in use"},
-		"every interface": {[]string{"--data-dir", untouched, "--listen-client-urls", "http://0.0.0.0:0"}, "--advertise-client-urls"},
-		"https alone":     {[]string{"--data-dir", untouched, "--listen-client-urls", "https://127.0.0.1:0"}, "--ca-path"},
-		"even number":     {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
-		"impatient":       {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},
-		"foreign":         {[]string{"--data-dir", foreign, "--listen-client-urls", anyPort}, "thesis.tex"},
-		"recover several": {[]string{"--data-dir", untouched, "--recover-cluster", "1", "--listen-peer-urls", anyPort,
-			"--initial-cluster", "a=http://127.0.0.1:1,b=http://127.0.0.1:2"}, "with one scheduler"},
-		"unknown flag":      {[]string{"--datadir", untouched}, "unknown flag"},
-		"an argument":       {[]string{"serve"}, "serve"},
-		"below a file":      {[]string{"--data-dir", filepath.Join(foreign, "thesis.tex", "x"), "--listen-client-urls", anyPort}, "choose another"},
-		"no such address":   {[]string{"--data-dir", untouched, "--listen-client-urls", "nonsense"}, "--listen-client-urls"},
-		"port out of range": {[]string{"--data-dir", untouched, "--listen-client-urls", "http://127.0.0.1:99999"}, "--listen-client-urls"},
+		"no directory":        {nil, "--data-dir"},
+		"port in use":         {[]string{"--data-dir", untouched, "--addr", lis.Addr().String()}, "address already in use"},
+		"every interface":     {[]string{"--data-dir", untouched, "--addr", "0.0.0.0:0"}, "--advertise-host"},
+		"advertised loopback": {[]string{"--data-dir", untouched, "--addr", anyPort, "--advertise-host", "kv1"}, "can't reach kv1"},
+		"not a peer":          {append(inGroup, "127.0.0.1:1"), "--peers lacks this scheduler"},
+		"remote peers":        {append(inGroup, peer+",10.0.0.2:2380"), "use no loopback address"},
+		"peer as a URL":       {append(inGroup, "http://"+peer), "use HOST:PORT"},
+		"no peers":            {[]string{"--data-dir", untouched, "--peer-addr", peer}, "set --peers"},
+		"log format":          {[]string{"--data-dir", untouched, "--log-format", "xml"}, "use text or json"},
+		"bucket":              {[]string{"--data-dir", "s3://bucket/x", "--addr", anyPort}, "not a directory of this machine"},
+		"even number":         {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
+		"impatient":           {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},
+		"foreign":             {[]string{"--data-dir", foreign, "--addr", anyPort}, "thesis.tex"},
+		"unknown flag":        {[]string{"--datadir", untouched}, "unknown flag"},
+		"an argument":         {[]string{"serve"}, "serve"},
+		"below a file":        {[]string{"--data-dir", filepath.Join(foreign, "thesis.tex", "x"), "--addr", anyPort}, "choose another"},
+		"no such address":     {[]string{"--data-dir", untouched, "--addr", "nonsense"}, "--addr"},
+		"port out of range":   {[]string{"--data-dir", untouched, "--addr", "127.0.0.1:99999"}, "--addr"},
 	} {
-		p := launch(t, c.args...)
+		p := launchScheduler(t, c.args...)
 		assert.Equal(t, 1, awaitExit(t, p), "%s\n%s", name, p.Log())
 		assert.Contains(t, p.Log(), c.want, name)
 		assert.Equal(t, 1, strings.Count(p.Log(), "\n"), "%s: want one line\n%s", name, p.Log())
@@ -419,4 +394,36 @@ func TestStartErrors(t *testing.T) {
 	assert.True(t, os.IsNotExist(err), "%s was made", untouched)
 	left, _ := os.ReadDir(foreign)
 	assert.Len(t, left, 1)
+}
+
+func TestSchedulerHasTheFlagsOfAStore(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "scheduler.toml")
+	text := fmt.Sprintf("data-dir = %q\naddr = \"0.0.0.0:0\"\nadvertise-host = \"kv1\"\nlog-format = \"json\"\n", t.TempDir())
+	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
+	p := launchScheduler(t, "--config", config)
+	assert.Regexp(t, `^kv1:\d+$`, awaitAddress(t, p))
+	assert.Contains(t, p.Log(), `"msg":"scheduler serves"`)
+
+	c := newCommand(t, "scheduler", "--version")
+	require.NoError(t, c.Run())
+	assert.Contains(t, c.out.String(), version())
+}
+
+func TestNewVolumesAreEmpty(t *testing.T) {
+	volume := func() string {
+		dir := t.TempDir()
+		require.NoError(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
+		return dir
+	}
+	addr := awaitAddress(t, launchScheduler(t, "--data-dir", volume(), "--addr", anyPort))
+	_, err := run(t, program, "serve", "--data-dir", volume(), "--scheduler", addr, "--addr", anyPort, "--status-addr", anyPort).AwaitReady(step(t))
+	require.NoError(t, err)
+	backup := run(t, program, "backup", volume(), "--scheduler", addr)
+	assert.Zero(t, awaitExit(t, backup), backup.Log())
+}
+
+func TestStoreOnLoopbackIsRefusedByAClusterOfSeveralMachines(t *testing.T) {
+	addr := awaitAddress(t, launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0", "--advertise-host", "kv1"))
+	assertRefused(t, "set --addr", "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
+		"--scheduler", listener.WithPort(anyPort, strings.TrimPrefix(addr, "kv1:")))
 }

@@ -1,0 +1,489 @@
+// The test of all remedies. For each kind of problem it causes a fault, on the leader and on a
+// follower, does what the printed remedy says, and requires that the cluster becomes healthy.
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"tinykv/kv/client"
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+	"tinykv/kv/tools/admin"
+	"tinykv/kv/tools/backup"
+	"tinykv/kv/tools/shell"
+	"tinykv/scheduler/balance"
+	"tinykv/scheduler/cluster"
+	scheduler "tinykv/scheduler/server"
+)
+
+// fault is one way to cause a problem, and one of the remedies that health prints for it.
+type fault struct {
+	name string
+	kind cluster.Kind
+	// cause returns what a person does who has read the text says in the remedy.
+	cause func(p *patient) (follow func())
+	says  string
+
+	subject subject
+	isBrief bool // it may end before the scheduler's log has it
+}
+
+// subject is what a problem names.
+type subject int
+
+const (
+	faultyStore  subject = iota // the store that has the fault, as leader and as follower
+	itsRegions                  // no store, but the fault is on the leader or on a follower
+	wholeCluster                // no store, and the roles of the stores don't matter
+)
+
+// patient is a scene in which one machine gets a fault.
+type patient struct {
+	*scene
+	faulty *machine
+	others []*machine
+	begun  time.Time
+	remedy string // as health has printed it
+}
+
+// endsInTime is the repair of a fault that lasts for faultTime: then the store is started, the disk
+// is repaired, or the network works.
+func (p *patient) endsInTime() { time.Sleep(time.Until(p.begun.Add(faultTime))) }
+
+// wait follows a remedy in which the cluster helps itself.
+func (p *patient) wait() {}
+
+// fromRemedy returns the group of a pattern in the printed remedy.
+func (p *patient) fromRemedy(pattern string) string {
+	found := regexp.MustCompile(pattern).FindStringSubmatch(p.remedy)
+	require.NotNil(p.t, found, "the remedy %q doesn't match %s", p.remedy, pattern)
+	return found[1]
+}
+
+func (p *patient) shell(command string) error {
+	return shell.New(shell.Options{Cluster: p.kv.Scheduler(), Out: io.Discard}).RunLine(p.ctx, command)
+}
+
+// discard turns a machine off for good.
+func (s *scene) discard(m *machine) {
+	m.takeDown(forGood, (*process).kill)
+	s.machines = slices.DeleteFunc(s.machines, func(o *machine) bool { return o == m })
+}
+
+// replace follows ReplaceAdvice. The new store has the address of the old one.
+func (p *patient) replace() {
+	require.NoError(p.t, p.shell(p.fromRemedy(`kv shell (drain \d+)`)))
+	p.discard(p.faulty)
+	var number int
+	_, err := fmt.Sscanf(p.faulty.ip, "10.0.1.%d", &number)
+	require.NoError(p.t, err)
+	p.addMachine(number, p.faulty.cfg)
+}
+
+// replaceAsItsStartSays follows the error with which the store refuses to start.
+func (p *patient) replaceAsItsStartSays() {
+	_, err := p.faulty.replicas()
+	require.ErrorContains(p.t, err, ReplaceAdvice)
+	p.remedy = strings.Replace(err.Error(), "drain ID", fmt.Sprint("drain ", p.faulty.id()), 1)
+	p.replace()
+}
+
+func (p *patient) addSpare() *machine { return p.addMachine(4, p.faulty.cfg) }
+
+// slowDown makes each sync of the machine's disk take d. The raft log is synced under a mutex, so a
+// fail point stands in for the disk there. It returns the repair.
+func (m *machine) slowDown(d time.Duration) (repair func()) {
+	m.setOnDisk(func(_ *process, op errorfs.Op) error {
+		if filepath.Base(op.Path) == "PROBE" && op.Kind == errorfs.OpFileSyncData {
+			time.Sleep(d)
+		}
+		return nil
+	})
+	require.NoError(m.c.t, m.store().failPoints.Enable("before-write-log", fmt.Sprintf("sleep(%d)", d.Milliseconds())))
+	return func() {
+		m.setOnDisk(nil)
+		m.store().failPoints.Clear()
+	}
+}
+
+// damage writes a value to the key k, and flips one of its bits in a file of the machine's engine.
+func (s *scene) damage(m *machine) (value []byte) {
+	value = append(make([]byte, 300), "Q7#x"...)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:300]) // it gets a blob file, without compression
+	require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte("k"), value))
+	s.awaitConvergence()
+	require.NoError(s.t, m.store().registration.data.Write(&engine.Batch{}, engine.Synced))
+	flipBit(s.t, m.disk, "/data/engine", "Q7#x")
+	return value
+}
+
+func (p *patient) killAll() {
+	for _, m := range p.machines {
+		m.takeDown(faultTime, (*process).losePower)
+	}
+}
+
+func (p *patient) setReplicas(n int) {
+	require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-replicas": fmt.Sprint(n)}))
+	p.schedulerOptions.Balance.Replicas = n
+}
+
+var faults = slices.Concat(diskFaults, storeFaults, regionFaults, clusterFaults)
+
+var diskFaults = []fault{
+	{name: "the disk of an idle store hangs", kind: cluster.StuckDisk, says: "repair the disk", cause: func(p *patient) func() {
+		p.faulty.freeze(faultTime)
+		return p.endsInTime
+	}},
+	{name: "one write hangs", kind: cluster.StuckDisk, says: "repair the disk", cause: func(p *patient) func() {
+		p.faulty.pause("before-write-data", faultTime)
+		p.running.Go(func() { _ = p.put("k") })
+		return p.endsInTime
+	}},
+	{name: "a disk is slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
+		return p.faulty.slowDown(400 * time.Millisecond)
+	}},
+	{name: "a disk is very slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
+		return p.faulty.slowDown(3 * time.Second)
+	}},
+	{name: "only the log is slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
+		repair := p.faulty.slowDown(400 * time.Millisecond)
+		p.faulty.setOnDisk(nil)
+		writing, stop := context.WithCancel(p.ctx)
+		p.running.Go(func() {
+			for every(writing, time.Second) {
+				_ = p.put("k")
+			}
+		})
+		return func() { stop(); repair() }
+	}},
+	{name: "no file descriptors", kind: cluster.DiskError, says: "raise the limit", cause: func(p *patient) func() {
+		p.faulty.failWrites("PROBE", syscall.EMFILE)
+		return p.endsInTime
+	}},
+	{name: "a file of the engine is damaged", kind: cluster.DamagedFile, says: "start a new store", cause: func(p *patient) func() {
+		p.damage(p.faulty)
+		_, err := p.faulty.replicas() // only a read finds it
+		require.ErrorIs(p.t, err, engine.ErrCorrupt)
+		return p.replace
+	}},
+	{name: "a disk fills", kind: cluster.LowSpace, says: "make room", cause: func(p *patient) func() {
+		p.faulty.setFree(100)
+		return func() { p.faulty.setFree(500) }
+	}},
+	{name: "a disk is nearly full", kind: cluster.OutOfSpace, says: "make room", cause: func(p *patient) func() {
+		p.faulty.setFree(25)
+		return func() { p.faulty.setFree(500) }
+	}},
+	{name: "a disk forgets", kind: cluster.RetiredPeer, says: "the scheduler replaces", isBrief: true, cause: func(p *patient) func() {
+		p.faulty.cutOff(10*time.Second, p.others...)
+		time.Sleep(5 * time.Second)
+		require.NoError(p.t, p.put("acknowledged"))
+		old := p.faulty.copyDisk()
+		p.awaitConvergence()
+		p.faulty.restartWith(func(*vfs.MemFS) { p.faulty.disk = old })
+		return p.wait
+	}},
+}
+
+var storeFaults = []fault{
+	{name: "too many requests", kind: cluster.Overloaded, says: "clients retry", cause: func(p *patient) func() {
+		points := p.faulty.store().failPoints
+		require.NoError(p.t, points.Enable(beforeRead, "sleep(1000)"))
+		var calls sync.WaitGroup
+		for range 12 {
+			kv, _ := p.connect("10.0.2.2", client.Options{Batch: true, FollowerReads: p.faulty != p.leader})
+			for range 850 {
+				calls.Go(func() { _, _, _ = kv.Raw().Get(p.ctx, []byte("k")) })
+			}
+		}
+		return func() { points.Clear(); calls.Wait() }
+	}},
+	{name: "a store is killed", kind: cluster.Disconnected, says: "start it", cause: func(p *patient) func() {
+		p.faulty.takeDown(faultTime, (*process).kill)
+		return p.endsInTime
+	}},
+	{name: "a disk fails", kind: cluster.Disconnected, says: "start it", cause: func(p *patient) func() {
+		p.faulty.failWrites("*.raftlog", errDisk)
+		_ = p.put("k") // it may be undetermined
+		return p.endsInTime
+	}},
+	{name: "a store doesn't reach the scheduler", kind: cluster.Disconnected, says: "its network", cause: func(p *patient) func() {
+		p.network.cut(p.faulty.ip, schedulerIP, faultTime)
+		return p.endsInTime
+	}},
+	{name: "the log is damaged", kind: cluster.Disconnected, says: "look at its log", cause: func(p *patient) func() {
+		require.NoError(p.t, p.put("last"))
+		p.awaitConvergence()
+		p.faulty.restartWith(func(disk *vfs.MemFS) { flipBit(p.t, disk, "/data/raft", "last") })
+		return p.replaceAsItsStartSays
+	}},
+	{name: "a store has lost its data", kind: cluster.Disconnected, says: "look at its log", cause: func(p *patient) func() {
+		p.faulty.restartWith(func(disk *vfs.MemFS) {
+			dir, err := disk.OpenDir("/data")
+			require.NoError(p.t, err)
+			require.NoError(p.t, errors.Join(disk.RemoveAll("/data/engine"), dir.Sync(), dir.Close()))
+		})
+		return p.replaceAsItsStartSays
+	}},
+	{name: "a machine is lost", kind: cluster.Disconnected, says: "if its data is lost", cause: func(p *patient) func() {
+		p.faulty.takeDown(forGood, (*process).kill)
+		return p.replace
+	}},
+	{name: "a machine is lost for long", kind: cluster.Down, says: "if its data is lost", cause: func(p *patient) func() {
+		p.discard(p.faulty)
+		time.Sleep(30 * time.Minute)
+		return p.replace
+	}},
+	{name: "a lost store is not needed", kind: cluster.Down, says: "when its replicas have moved", cause: func(p *patient) func() {
+		require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "20s"}))
+		p.discard(p.faulty)
+		p.addSpare()
+		return func() {
+			p.await(noticeLimit, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
+		}
+	}},
+	{name: "a clock jumps ahead", kind: cluster.ClockOffset, says: "set both clocks", subject: wholeCluster, cause: func(p *patient) func() {
+		return p.jump(5 * time.Minute)
+	}},
+	{name: "a clock jumps back", kind: cluster.ClockOffset, says: "set both clocks", subject: wholeCluster, cause: func(p *patient) func() {
+		return p.jump(-time.Hour)
+	}},
+}
+
+var regionFaults = []fault{
+	{name: "two stores are killed", kind: cluster.NoMajority, says: "start these stores", subject: itsRegions, cause: func(p *patient) func() {
+		p.others[0].takeDown(faultTime, (*process).kill)
+		p.others[1].takeDown(faultTime, (*process).kill)
+		return p.endsInTime
+	}},
+	{name: "two stores are lost", kind: cluster.NoMajority, says: "lost for good", subject: itsRegions, cause: func(p *patient) func() {
+		p.discard(p.others[0])
+		p.discard(p.others[1])
+		return func() {
+			failed := make([]uint64, 2)
+			_, err := fmt.Sscanf(p.fromRemedy(`kv remove-failed-stores (\S+)`), "%d,%d", &failed[0], &failed[1])
+			require.NoError(p.t, err)
+			kv, network := p.connectAdministrator()
+			r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: io.Discard, Confirm: func() error { return nil }}
+			require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed))
+			p.addMachine(4, p.faulty.cfg) // as the last line of that command says
+			p.addMachine(5, p.faulty.cfg)
+		}
+	}},
+	{name: "all lose power", kind: cluster.NoMajority, says: "start these stores", subject: wholeCluster, cause: func(p *patient) func() {
+		p.killAll()
+		return p.endsInTime
+	}},
+	{name: "no store reaches another", kind: cluster.NoLeader, says: "check the network", subject: wholeCluster, cause: func(p *patient) func() {
+		p.faulty.cutOff(faultTime, p.others...)
+		p.others[0].cutOff(faultTime, p.others[1])
+		return p.endsInTime
+	}},
+	{name: "a store is cut off", kind: cluster.DownPeer, says: "its network", cause: func(p *patient) func() {
+		p.faulty.cutOff(faultTime, p.others...)
+		return p.endsInTime
+	}},
+	{name: "a store can't send", kind: cluster.DownPeer, says: "its network", cause: func(p *patient) func() {
+		for _, other := range p.others {
+			p.network.cut(p.faulty.ip, other.ip, faultTime)
+		}
+		return p.endsInTime
+	}},
+	{name: "a replica falls behind", kind: cluster.PendingPeer, says: "sends it a snapshot", cause: func(p *patient) func() {
+		p.faulty.takeDown(10*time.Second, (*process).terminate)
+		time.Sleep(5 * time.Second)
+		for range 200 {
+			require.NoError(p.t, p.put("k"))
+		}
+		for _, other := range p.others {
+			other.pause("before-stream", 15*time.Second)
+		}
+		return p.wait
+	}},
+	{name: "a store is drained", kind: cluster.OfflinePeer, says: "add a store", cause: func(p *patient) func() {
+		require.NoError(p.t, p.currentScheduler().DrainStore(p.faulty.id()))
+		return func() { p.addSpare() }
+	}},
+	{name: "stores are missing", kind: cluster.MissPeer, says: "add stores", subject: wholeCluster, cause: func(p *patient) func() {
+		p.setReplicas(5)
+		return func() { p.addStore(); p.addStore() }
+	}},
+	{name: "too many replicas are wanted", kind: cluster.MissPeer, says: "lower max-replicas", subject: wholeCluster, cause: func(p *patient) func() {
+		p.setReplicas(5)
+		return func() { p.setReplicas(3) }
+	}},
+	{name: "a replica is added by hand", kind: cluster.ExtraPeer, says: "removes one", subject: wholeCluster, cause: func(p *patient) func() {
+		id, spare := p.regions()[0].Region.ID, p.awaitStart(p.addSpare())
+		_, err := p.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
+			return state.Balancer.MoveReplica(state.Cluster, id, 0, spare.id(), state.Now)
+		})
+		require.NoError(p.t, err)
+		return p.wait
+	}},
+	{name: "a snapshot is slow", kind: cluster.SlowOperator, says: "the scheduler repeats it", subject: itsRegions, cause: func(p *patient) func() {
+		p.leader.pause("before-stream", faultTime)
+		p.moveTo(p.faulty, p.awaitStart(p.addSpare()))
+		return p.wait
+	}},
+}
+
+var clusterFaults = []fault{
+	{name: "the scheduler stops", kind: cluster.NoScheduler, says: "start the schedulers", isBrief: true, cause: func(p *patient) func() {
+		p.stopScheduler()
+		return p.startScheduler
+	}},
+	{name: "the scheduler restarts", kind: cluster.Unreported, says: "wait", subject: wholeCluster, isBrief: true, cause: func(p *patient) func() {
+		p.restartScheduler(nil)
+		return p.wait
+	}},
+	{name: "no store reports regions", kind: cluster.NoRegion, says: "start all stores", subject: wholeCluster, cause: func(p *patient) func() {
+		p.killAll()
+		p.recoverScheduler()
+		return p.endsInTime
+	}},
+	{name: "the scheduler loses its data", kind: cluster.Recovering, says: "start a majority", subject: itsRegions, cause: func(p *patient) func() {
+		p.others[0].takeDown(faultTime, (*process).kill)
+		p.others[1].takeDown(faultTime, (*process).kill)
+		p.recoverScheduler()
+		return p.endsInTime
+	}},
+	{name: "the scheduler's clock is behind", kind: cluster.TimestampsAhead, says: "set that clock", subject: wholeCluster, cause: func(p *patient) func() {
+		return p.jump(-time.Hour)
+	}},
+	{name: "a restore is interrupted", kind: cluster.UnfinishedRestore, says: "run it again", subject: wholeCluster, cause: func(p *patient) func() {
+		job := backup.Job{Client: p.kv, Dir: p.t.TempDir(), Out: io.Discard}
+		_, err := job.Backup(p.ctx)
+		require.NoError(p.t, errors.Join(err, p.kv.Raw().DeleteRange(p.ctx, region.Range{})))
+		ctx, interrupt := context.WithCancel(p.ctx)
+		first := job
+		first.Client, _ = p.connect("10.0.2.2", client.Options{DialOptions: []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}})
+		_, err = first.Restore(ctx)
+		require.ErrorContains(p.t, err, "run the command again")
+		return func() {
+			_, err := job.Restore(p.ctx)
+			require.NoError(p.t, err)
+		}
+	}},
+}
+
+// interruptAt makes a client call interrupt before it sends a request with this name.
+func interruptAt(name string, interrupt func()) grpc.DialOption {
+	return grpc.WithChainUnaryInterceptor(func(
+		ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		if strings.HasSuffix(method, name) {
+			interrupt()
+		}
+		return send(ctx, method, req, res, conn, opts...)
+	})
+}
+
+func TestRemediesWork(t *testing.T) {
+	for _, f := range faults {
+		roles := []string{"leader", "follower"}
+		if f.subject == wholeCluster {
+			roles = roles[:1]
+		}
+		for _, role := range roles {
+			t.Run(f.name+"/"+role, func(t *testing.T) {
+				if role == "follower" || f.kind == cluster.Overloaded || f.kind == cluster.Down {
+					skipIfShort(t)
+				}
+				log := inScene(t, 3, Config{LogEntries: 32}, balance.Options{}, func(s *scene) {
+					p := &patient{scene: s, faulty: s.leader, others: []*machine{s.follower, s.other}, begun: time.Now()}
+					if role == "follower" {
+						p.faulty, p.others[0] = s.follower, s.leader
+					}
+					p.cure(f)
+				})
+				if !f.isBrief {
+					assert.Contains(t, log, fmt.Sprint("msg=problem process=scheduler kind=", f.kind))
+				}
+			})
+		}
+	}
+}
+
+// cure causes a fault, follows its remedy, and requires a healthy cluster that has kept its data.
+func (p *patient) cure(f fault) {
+	follow := f.cause(p)
+	named := p.faulty
+	if f.subject != faultyStore {
+		named = nil
+	}
+	p.remedy = p.awaitProblem(f.kind, named).Remedy
+	require.Contains(p.t, p.remedy, f.says)
+	time.Sleep(2 * time.Second) // for the log, and for the transfer of a leader
+	if info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id()); err == nil && info.Stats.DiskTrouble() != cluster.DiskWorks {
+		p.await(5*time.Second, func() error { return p.checkLeadsNothing(p.faulty) })
+	}
+
+	follow()
+	p.awaitHealth()
+	p.await(noticeLimit, func() error {
+		if health := p.health(); len(health) > 0 { // also the warnings that awaitHealth allows
+			return errors.New(health.String())
+		}
+		return nil
+	})
+	_, found, err := p.kv.Raw().Get(p.ctx, []byte("k"))
+	require.NoError(p.t, err)
+	assert.True(p.t, found)
+	assert.NoError(p.t, p.put("k"))
+}
+
+func (s *scene) checkLeadsNothing(m *machine) error {
+	for _, r := range s.regions() {
+		if r.Leader.StoreID == m.id() {
+			return fmt.Errorf("store %d leads region %d", m.id(), r.Region.ID)
+		}
+	}
+	return nil
+}
+
+// Some problems need the limits of a process, files or etcd. The tests of package kv cause them on
+// real processes, and call awaitRemedy with their kind.
+func TestEachKindOfProblemHasATestOfItsRemedy(t *testing.T) {
+	files, err := filepath.Glob("../*_test.go")
+	require.NoError(t, err)
+	var processTests []byte
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		processTests = append(processTests, text...)
+	}
+	for _, kind := range cluster.Kinds() {
+		inVirtualTime := slices.ContainsFunc(faults, func(f fault) bool { return f.kind == kind })
+		onProcesses := regexp.MustCompile(fmt.Sprintf(`awaitRemedy\(.*"%s"`, kind)).Match(processTests)
+		assert.True(t, inVirtualTime || onProcesses, "no test causes %s and follows its remedy: add it to faults", kind)
+	}
+}
+
+func TestEachKindOfProblemIsInTheGuide(t *testing.T) {
+	page, err := os.ReadFile("../../doc/when-something-breaks.md")
+	require.NoError(t, err)
+	for _, kind := range cluster.Kinds() {
+		assert.Regexp(t, fmt.Sprintf("(?m)^\\|[^|]*`%s`", kind), string(page), "the table of problems lacks a row")
+	}
+}

@@ -1,0 +1,148 @@
+// The command "scheduler".
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/spf13/cobra"
+
+	"tinykv/kv/sys/launcher"
+	"tinykv/kv/sys/listener"
+	"tinykv/scheduler/node"
+	"tinykv/scheduler/server"
+)
+
+const (
+	// schedulerStopLimit is how long calls in flight may take after SIGTERM.
+	schedulerStopLimit = 5 * time.Second
+	defaultPeerPort    = "2380"
+)
+
+// schedulerFlags are the flags of scheduler.
+type schedulerFlags struct {
+	node.Config
+	process        processFlags
+	recoverCluster uint64
+}
+
+func newSchedulerCommand() *cobra.Command {
+	f := &schedulerFlags{Config: node.Config{Balance: server.DefaultBalance()}}
+	cmd := &cobra.Command{
+		Use:   "scheduler",
+		Short: "Run the scheduler of a cluster: timestamps, ids, and where regions live",
+		Long: `Run the scheduler of a cluster. Stores and clients need its address. A scheduler that serves prints one line:
+
+  ready scheduler=HOST:PORT cluster=ID
+
+With --peers, several schedulers form a group, which serves while a majority of it runs. A scheduler with an empty directory
+joins the group of its peers, and replaces the members that are gone. See doc/three-machines.md.
+
+A file can set all flags by their names, in TOML: --config FILE. The command line has priority.`,
+		Example: `  go run ./kv scheduler --data-dir /tmp/scheduler
+  go run ./kv scheduler --data-dir /tmp/scheduler --addr 10.0.0.1:2379 --peers 10.0.0.1:2380,10.0.0.2:2380,10.0.0.3:2380`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			launcher.ExitWithParent()
+			os.Setenv("NO_PROXY", "*") // the embedded etcd has no other way to reach its members without HTTP_PROXY
+			if err := f.complete(cmd); err != nil {
+				return err
+			}
+			return f.run(cmd.Context(), cmd.OutOrStdout())
+		},
+	}
+	f.process.add(cmd, "127.0.0.1:2379")
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.Peers, "peers", nil, "peer addresses of all schedulers of the group, this one included")
+	flags.StringVar(&f.PeerAddr, "peer-addr", "",
+		"address to listen on for the other schedulers (default: port "+defaultPeerPort+" on the host of --addr)")
+	flags.Var(&f.API, apiFlag, "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw "+
+		"(raw pairs only, whose regions split at any key); it can't be changed later")
+	flags.AddFlagSet(server.BalanceFlags(&f.Balance))
+	flags.Uint64Var(&f.recoverCluster, "recover-cluster", 0,
+		"`ID` of a cluster that has lost the majority of its schedulers, or their data; this one continues it")
+	return cmd
+}
+
+// complete reads the configuration file, checks the flags, and derives the other settings.
+func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
+	if f.Logger, f.TLS, err = f.process.load(cmd); err != nil {
+		return err
+	}
+	host, _, err := net.SplitHostPort(f.process.addr)
+	switch {
+	case f.process.dataDir == "":
+		return errors.New("no data directory: set --data-dir")
+	case err != nil:
+		return fmt.Errorf("--addr %q: use HOST:PORT, such as 127.0.0.1:2379; port 0 is any free port", f.process.addr)
+	case len(f.Peers) == 0 && f.PeerAddr != "":
+		return errors.New("--peer-addr is for a group of schedulers: set --peers too")
+	case len(f.Peers) > 0 && f.PeerAddr == "":
+		f.PeerAddr = listener.WithPort(f.process.addr, defaultPeerPort)
+	}
+	f.DataDir, f.AllowedHosts = f.process.dataDir, append(f.process.allowedHosts, host)
+	if f.recoverCluster != 0 {
+		f.Recover = &server.Recovery{ClusterID: f.recoverCluster}
+	}
+	return server.CheckBalance(f.Balance)
+}
+
+// listen opens the port for clients, and sets the addresses that others dial.
+func (f *schedulerFlags) listen() (err error) {
+	if f.PeerAddr != "" {
+		// etcd listens later. A scheduler that can't must not join a group, whose majority may then need it.
+		peers, err := net.Listen("tcp", f.PeerAddr)
+		if err != nil {
+			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port of this machine", err)
+		}
+		peers.Close()
+		if f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, peers.Addr()); err != nil {
+			return err
+		}
+		f.PeerAddr = peers.Addr().String() // etcd resolves no names
+	}
+	if f.Listener, err = listener.NewLimit(listener.MaxConnections(), f.Logger).Listen(f.process.addr); err != nil {
+		return fmt.Errorf("cannot listen (%w): set --addr to a free port of this machine, or to port 0 for any", err)
+	}
+	advertised, err := listener.Advertised("addr", f.process.addr, f.process.advertiseHost, f.Listener.Addr())
+	f.AdvertiseClientURLs = []url.URL{{Scheme: f.TLS.Scheme(), Host: advertised}}
+	return err
+}
+
+// run serves until a signal or a failure.
+func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := f.listen(); err != nil {
+		return err
+	}
+	defer f.Listener.Close()
+	prometheus.MustRegister(f.TLS.Metrics()...) // /metrics has the default registry
+	n, err := node.Start(ctx, f.Config)
+	if err != nil && ctx.Err() != nil {
+		return nil // stopped before it served
+	}
+	if err != nil {
+		return err
+	}
+	f.Logger.Info("scheduler serves", "addr", f.Listener.Addr().String(), "version", version())
+	fmt.Fprintf(out, "ready scheduler=%s cluster=%d\n", f.AdvertiseClientURLs[0].Host, n.ClusterID())
+	select {
+	case err = <-n.Err():
+	case <-ctx.Done():
+	}
+	stop()
+	limit, cancel := context.WithTimeout(context.Background(), schedulerStopLimit)
+	defer cancel()
+	return errors.Join(err, n.Close(limit))
+}

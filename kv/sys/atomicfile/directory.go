@@ -1,0 +1,34 @@
+// Directories that a user names: which ones are local, and which ones are empty.
+
+package atomicfile
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// volumeEntries are what file systems, file servers and desktops put into a new volume or folder.
+var volumeEntries = []string{
+	"lost+found", ".snapshot", ".snapshots", ".zfs", ".DS_Store", ".Trashes", ".fseventsd", ".Spotlight-V100",
+	".TemporaryItems", "System Volume Information", "$RECYCLE.BIN",
+}
+
+// List returns the names in a directory, without those that a new volume has, such as lost+found.
+func List(fs vfs.FS, path string) ([]string, error) {
+	names, err := fs.List(path)
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(volumeEntries, name) }), err
+}
+
+// CheckLocal returns an error for a path such as s3://bucket/x or host:/x. The system would take it
+// for a relative path, and the user would believe that the files are elsewhere.
+func CheckLocal(path string) error {
+	first, _, hasMore := strings.Cut(strings.TrimPrefix(path, filepath.VolumeName(path)), "/")
+	if hasMore && strings.Contains(first, ":") {
+		return fmt.Errorf("%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)
+	}
+	return nil
+}

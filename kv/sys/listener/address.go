@@ -1,0 +1,72 @@
+// Addresses: where a process listens, and what it tells others to dial.
+
+package listener
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+)
+
+// CheckHost returns an error if clients can't dial host.
+func CheckHost(host string) error {
+	ip := net.ParseIP(host)
+	switch {
+	case host == "":
+		return errors.New("it has no host that clients can dial")
+	case ip != nil && ip.IsUnspecified():
+		return fmt.Errorf("clients can't dial %s", host)
+	case ip == nil && strings.ContainsAny(host, " =,;:/@"):
+		return fmt.Errorf("%q is not a host", host)
+	}
+	return nil
+}
+
+// CheckDialable returns an error if clients can't dial addr, which should be HOST:PORT.
+func CheckDialable(addr string) error {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return errors.New("it is not an address")
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return fmt.Errorf("port %q can't be dialed", port)
+	}
+	return CheckHost(host)
+}
+
+// IsLoopback reports whether addr, HOST:PORT, leads every machine to itself.
+func IsLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
+
+// WithPort returns the host of addr with another port.
+func WithPort(addr, port string) string {
+	host, _, _ := net.SplitHostPort(addr) // the caller reports a bad address by its own flag
+	return net.JoinHostPort(host, port)
+}
+
+// Advertised returns the address that others dial to reach a listener. The flag with this name has
+// the value addr, and the listener is bound to bound. advertiseHost replaces the host of addr,
+// unless it is empty. It is an error if others could not connect to the result.
+func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error) {
+	host, _, _ := net.SplitHostPort(addr)
+	if err := CheckHost(host); err != nil && advertiseHost == "" {
+		return "", fmt.Errorf("--%s %s: %w; set --advertise-host to the name or address of this machine", flag, addr, err)
+	}
+	host = cmp.Or(advertiseHost, host)
+	if err := CheckHost(host); err != nil {
+		return "", fmt.Errorf("--advertise-host %s: %w", host, err)
+	}
+	_, port, _ := net.SplitHostPort(bound.String())
+	advertised := net.JoinHostPort(host, port)
+	// Many systems resolve their own name to a loopback address, so only the bound address tells.
+	if IsLoopback(bound.String()) && !IsLoopback(advertised) {
+		return "", fmt.Errorf("--%s %s listens on %s, so other machines can't reach %s: use --%[1]s 0.0.0.0:%[5]s --advertise-host %[6]s",
+			flag, addr, bound, advertised, port, host)
+	}
+	return advertised, nil
+}

@@ -1,0 +1,109 @@
+// Checks before a restore writes: the files of the backup, and the room in the cluster.
+
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/golang/snappy"
+
+	backupfile "tinykv/kv/backup"
+	"tinykv/kv/sys/atomicfile"
+)
+
+// Verify reads all files of the backup, and returns an error unless it is complete and intact. It
+// needs no Client.
+func (j Job) Verify(ctx context.Context) (*Manifest, error) {
+	m, err := j.loadComplete()
+	if err != nil {
+		return nil, err
+	}
+	_, err = j.checkFiles(ctx, m)
+	return m, err
+}
+
+func (j Job) loadComplete() (*Manifest, error) {
+	if err := atomicfile.CheckLocal(j.Dir); err != nil {
+		return nil, err
+	}
+	m, err := loadManifest(j.Dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("%s holds no backup: it has no %s", j.Dir, manifestName)
+	case err == nil && !m.Complete:
+		return nil, fmt.Errorf("the backup in %s is incomplete: finish it with kv backup, or use another one", j.Dir)
+	}
+	return m, err
+}
+
+// byteCounter is a writer that only counts.
+type byteCounter struct{ atomic.Uint64 }
+
+func (c *byteCounter) Write(p []byte) (int, error) {
+	c.Add(uint64(len(p)))
+	return len(p), nil
+}
+
+// checkFiles reads all files, and compares them with the manifest. It returns how many bytes the
+// pairs take in a store, whose engine compresses them with snappy.
+func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err error) {
+	var compressed byteCounter
+	err = j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
+		bytes.Add(m.Files[i].Bytes)
+		w := snappy.NewBufferedWriter(&compressed)
+		defer w.Close()
+		return j.readExactly(m.Files[i], func(p backupfile.Pair) error {
+			_, _ = w.Write(p.Key) // a byteCounter never fails
+			_, _ = w.Write(p.Value)
+			return ctx.Err()
+		})
+	})
+	return compressed.Load(), err
+}
+
+// checkRoom returns an error unless the stores have room for all replicas of this many bytes.
+func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
+	pd := j.Client.Scheduler()
+	first, _, err := pd.Region(ctx, nil)
+	if err != nil {
+		return err
+	}
+	stores, err := pd.Stores(ctx)
+	if err != nil {
+		return err
+	}
+	replicas, room := uint64(len(first.Region.Peers)-len(first.Learners)), uint64(0)
+	for _, listed := range stores {
+		info, err := pd.Store(ctx, listed.Store.ID) // the list has no statistics
+		if err != nil {
+			return err
+		}
+		free := bytes // if the store doesn't know its disk
+		if disk := &info.Stats; disk.Capacity > 0 {
+			free = disk.Available - min(disk.Available, disk.Reserve())
+		}
+		room += min(free, bytes) // a store takes at most one replica of each pair
+	}
+	if room < bytes*replicas {
+		return fmt.Errorf("%d replicas of the backup need %d MiB, and the stores have room for %d: make room, or add stores",
+			replicas, bytes*replicas>>20, room>>20)
+	}
+	return nil
+}
+
+// readExactly calls visit for each pair of a file. It is an error if the file is not the one that the manifest describes.
+func (j Job) readExactly(f File, visit func(backupfile.Pair) error) error {
+	found, err := f.read(j.Dir, visit)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w: %s is missing", backupfile.ErrDamaged, f.Name)
+	case err == nil && !reflect.DeepEqual(found, f):
+		return fmt.Errorf("%w: %s is not the file that %s describes", backupfile.ErrDamaged, f.Name, manifestName)
+	}
+	return err
+}

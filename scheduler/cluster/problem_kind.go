@@ -1,0 +1,78 @@
+// The kinds of problems that the view of health can name.
+
+package cluster
+
+import "slices"
+
+// Kind is a kind of Problem. Only this file can make one, so Kinds lists them all. Each needs a row
+// in doc/when-something-breaks.md, and a test that follows its remedy (kv/node/remedies_test.go).
+type Kind struct{ name string }
+
+// Problems that a store finds in itself.
+var (
+	StuckDisk          = newKind("stuck-disk")
+	SlowDisk           = newKind("slow-disk")
+	DiskError          = newKind("disk-error")
+	DamagedFile        = newKind("damaged-file")
+	RetiredPeer        = newKind("retired-peer")
+	Overloaded         = newKind("overloaded")
+	TooManyConnections = newKind("too-many-connections")
+	Certificate        = newKind("certificate")
+)
+
+// Problems of stores that the scheduler finds.
+var (
+	Disconnected = newKind("disconnected")
+	Down         = newKind("down")
+	LowSpace     = newKind("low-space")
+	OutOfSpace   = newKind("out-of-space")
+	ClockOffset  = newKind("clock-offset")
+)
+
+// Problems of regions.
+var (
+	NoMajority   = newKind("no-majority")
+	NoLeader     = newKind("no-leader")
+	NoRegion     = newKind("no-region")
+	Unreported   = newKind("unreported")
+	DownPeer     = newKind("down-peer")
+	PendingPeer  = newKind("pending-peer")
+	OfflinePeer  = newKind("offline-peer")
+	MissPeer     = newKind("miss-peer")
+	ExtraPeer    = newKind("extra-peer")
+	SlowOperator = newKind("slow-operator")
+)
+
+// Problems of the schedulers, and of the whole cluster.
+var (
+	NoScheduler       = newKind("no-scheduler")
+	SchedulerDown     = newKind("scheduler-down")
+	TimestampsAhead   = newKind("timestamps-ahead")
+	UnfinishedRestore = newKind("unfinished-restore")
+	// Recovering means that the scheduler has lost its records. In the response to a store's
+	// heartbeat, it asks for StoreReport.HighestMillis.
+	Recovering = newKind("recovering")
+)
+
+var kinds []Kind
+
+func newKind(name string) Kind {
+	kinds = append(kinds, Kind{name})
+	return Kind{name}
+}
+
+// Kinds returns all kinds of problems.
+func Kinds() []Kind { return slices.Clone(kinds) }
+
+// String returns the name of the kind, such as "low-space".
+func (k Kind) String() string { return k.name }
+
+// MarshalText implements encoding.TextMarshaler.
+func (k Kind) MarshalText() ([]byte, error) { return []byte(k.name), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. It accepts any name, because a newer process
+// may know more kinds.
+func (k *Kind) UnmarshalText(name []byte) error {
+	k.name = string(name)
+	return nil
+}

@@ -1,0 +1,174 @@
+// How a scheduler finds its place in a group.
+//
+//	its directory   the other schedulers      what it does
+//	has data                                  continues as the member that it was
+//	is empty        have never had a leader   founds the group with them
+//	is empty        have a group              joins it, in the place of members that are gone
+//	either          are lost, with Recover    becomes a group of one, which others can join
+//
+// So one command line serves for the first start, for restarts and for a replacement.
+
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"tinykv/kv/sys/dial"
+)
+
+const (
+	// askLimit bounds a request to another scheduler.
+	askLimit = 2 * time.Second
+	// joinPause is the time between two attempts to join. After each change of its members, etcd
+	// refuses the next one for five seconds.
+	joinPause = 500 * time.Millisecond
+	// joinWarningInterval is the time between two lines in the log while a scheduler can't join.
+	joinWarningInterval = 10 * time.Second
+)
+
+// groupMember is a member as etcd lists it on its port for other members.
+type groupMember struct {
+	ID                   uint64
+	PeerURLs, ClientURLs []string
+}
+
+func (m groupMember) addr() string { return hostOf(m.PeerURLs[0]) }
+
+// hasServed reports whether the member has ever been part of a majority.
+func (m groupMember) hasServed() bool { return len(m.ClientURLs) > 0 }
+
+func hostOf(text string) string {
+	u, err := url.Parse(text)
+	if err != nil {
+		return text
+	}
+	return u.Host
+}
+
+// askPeers returns the members that each scheduler knows. Schedulers that don't answer are missing.
+func (c *Config) askPeers(ctx context.Context, addrs []string) map[string][]groupMember {
+	var mu sync.Mutex // guards answers
+	answers := map[string][]groupMember{}
+	var asking sync.WaitGroup
+	for _, addr := range addrs {
+		asking.Go(func() {
+			if members, err := c.askPeer(ctx, addr); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[addr] = members
+			}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMember, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.peerURL(addr).String()+"/members", nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := (&http.Client{Transport: c.TLS.Transport(), Timeout: askLimit}).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	err = json.NewDecoder(res.Body).Decode(&members)
+	return members, err
+}
+
+// join makes this scheduler, which has no data, a member of the group that its peers have. It
+// returns the addresses of all members, or nil if there is no group yet.
+func (c *Config) join(ctx context.Context) (members []string, err error) {
+	for warned, hasGroup := time.Now(), false; ; {
+		answers := c.askPeers(ctx, c.Peers)
+		if _, taken := answers[c.AdvertisePeerAddr]; taken {
+			return nil, fmt.Errorf("another scheduler runs at %s: correct --addr or --advertise-host", c.AdvertisePeerAddr)
+		}
+		for addr, known := range answers {
+			if !slices.ContainsFunc(known, groupMember.hasServed) {
+				continue
+			}
+			hasGroup = true
+			if members, err = c.joinThrough(ctx, addr, known); err == nil {
+				return members, nil
+			}
+		}
+		if !hasGroup {
+			return nil, ctx.Err()
+		}
+		if time.Since(warned) >= joinWarningInterval {
+			warned = time.Now()
+			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; kv shell status says what to do", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("cannot join the other schedulers: %w", errors.Join(err, context.Cause(ctx)))
+		case <-time.After(joinPause):
+		}
+	}
+}
+
+// joinThrough asks the scheduler at addr, which knows these members, to make this one a member.
+func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMember) (members []string, err error) {
+	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
+	if at < 0 {
+		return nil, fmt.Errorf("the scheduler at %s doesn't serve under that address: give all schedulers the same --peers", addr)
+	}
+	conn, err := dial.GRPC(hostOf(known[at].ClientURLs[0]), c.TLS.DialOptions()...)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	group := etcdserverpb.NewClusterClient(conn)
+	ctx, cancel := context.WithTimeout(ctx, 3*askLimit)
+	defer cancel()
+	for _, m := range known {
+		if !c.replaces(ctx, m) {
+			members = append(members, m.addr())
+			continue
+		}
+		if _, err := group.MemberRemove(ctx, &etcdserverpb.MemberRemoveRequest{ID: m.ID}); err != nil {
+			return nil, err
+		}
+		c.Logger.Info("removed a scheduler that is gone", "peer", m.addr())
+	}
+	if slices.Contains(members, c.AdvertisePeerAddr) {
+		return members, nil // it is a founder that starts late, or an earlier attempt has added it
+	}
+	self := c.peerURL(c.AdvertisePeerAddr).String()
+	_, err = group.MemberAdd(ctx, &etcdserverpb.MemberAddRequest{PeerURLs: []string{self}})
+	return append(members, c.AdvertisePeerAddr), err
+}
+
+// replaces reports whether a new scheduler takes the place of a member. The member that had its
+// address can't continue, because it has lost its votes and its log.
+func (c *Config) replaces(ctx context.Context, m groupMember) bool {
+	if m.addr() == c.AdvertisePeerAddr {
+		return m.hasServed()
+	}
+	if slices.Contains(c.Peers, m.addr()) {
+		return false
+	}
+	_, err := c.askPeer(ctx, m.addr())
+	return err != nil
+}
+
+// checkLost returns an error if one of the other schedulers runs. Two groups of one cluster would
+// allocate the same ids.
+func (c *Config) checkLost(ctx context.Context, others []string) error {
+	for addr := range c.askPeers(ctx, others) {
+		return fmt.Errorf("the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first", addr)
+	}
+	return nil
+}
