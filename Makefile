@@ -211,10 +211,13 @@ stress/nodes: ## run whole nodes and clients with faults, in virtual time | RUNS
 stress/waits: ## contend for keys without faults: no wait may time out | RUNS=300 SEED=1
 	$(GO) test -count=1 -cpu 1 -timeout 12h -v -run '^Test(NothingStalls|BankInEachMix)' ./kv/node -runs $(or $(RUNS),100) -seed $(or $(SEED),1)
 
-stress/health: ## inject each fault, and see the cluster name it and heal
-	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -o '^func Test\w*' kv/node/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
+stress/health: ## cause each problem, follow its remedy, and see the cluster heal
+	$(GO) test -count=1 -cpu 1 -v -run "^($$(grep -oh '^func Test\w*' kv/node/health_test.go kv/node/remedies_test.go | cut -c6- | paste -sd'|' -))$$" ./kv/node
 	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
-	$(GO) test -count=1 -v -run '^TestViewOfHealth' ./scheduler/node
+	$(GO) test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv
+
+stress/machines: ## follow the guide in network namespaces, and fill disks (needs root)
+	$(GO) test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv
 
 stress/crash: ## kill -9 a server while it is written to | KILLS=300
 	$(GO) test -count=1 -timeout 60m -v -run '^TestKilled' ./kv -kills $(or $(KILLS),300)

@@ -281,7 +281,9 @@ func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
 		m := c.mustBackUp()
 		c.deleteAll()
-		require.Error(c.t, c.interrupted(20, c.job.Restore))
+		for calls := 1; !c.health().Has(cluster.UnfinishedRestore); calls += 5 {
+			require.Error(c.t, c.interrupted(calls, c.job.Restore))
+		}
 		file := m.Files[slices.IndexFunc(m.Files, func(f backup.File) bool { return f.Kind == backup.RawDefault && f.Pairs > 1 })]
 		foreign := append(file.First, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 		require.NoError(c.t, c.kv.Raw().Put(c.ctx, foreign, nil))

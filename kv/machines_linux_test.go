@@ -1,0 +1,266 @@
+// Several machines on this one: network namespaces on a bridge, and small disks. These tests need root.
+
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/region"
+	"tinykv/kv/tools/play"
+)
+
+// needRoot runs a script that prepares the test, or skips the test if the script fails.
+func needRoot(t *testing.T, script string) {
+	if testing.Short() {
+		t.Skip("takes minutes: make stress NAME=machines")
+	}
+	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
+		t.Skipf("needs root, iproute2 and nftables: %v: %s", err, out)
+	}
+}
+
+// lan is a bridge in a namespace of its own. Machine n has the address 10.0.0.n.
+type lan struct {
+	t        *testing.T
+	name     string
+	hosts    string // the content of /etc/hosts
+	machines map[int]*machine
+	created  int
+}
+
+// machine has an empty directory with the program, and one session of Bash.
+type machine struct {
+	t         *testing.T
+	namespace string
+	dir       string
+	input     io.Writer
+	output    *bufio.Scanner
+	powerOff  func()
+}
+
+func newLAN(t *testing.T) *lan {
+	l := &lan{t: t, name: fmt.Sprintf("tinykv-%d-%s", os.Getpid(), t.Name()), machines: map[int]*machine{}}
+	needRoot(t, "unshare --net --pid --mount --fork nft add table inet test; ip netns add "+l.name)
+	t.Cleanup(func() { l.sh("ip netns delete %s", l.name) })
+	t.Parallel()
+	l.sh("ip -n %s link add lan up type bridge", l.name)
+	return l
+}
+
+func (l *lan) sh(format string, args ...any) {
+	out, err := exec.Command("sh", "-ec", fmt.Sprintf(format, args...)).CombinedOutput()
+	require.NoError(l.t, err, string(out))
+}
+
+// boot connects a new machine. It has the hardware address of its predecessor, which neighbours remember.
+func (l *lan) boot(n int) *machine {
+	l.created++
+	m := &machine{t: l.t, namespace: fmt.Sprint(l.name, "-", l.created), dir: l.t.TempDir()}
+	l.sh(`ip netns add %[1]s; ip -n %[1]s link set lo up
+		ip -n %[2]s link add port%[3]d type veth peer name eth0 netns %[1]s; ip -n %[2]s link set port%[3]d master lan up
+		ip -n %[1]s address add 10.0.0.%[4]d/24 dev eth0; ip -n %[1]s link set eth0 address 02:00:00:00:00:0%[4]d up`,
+		m.namespace, l.name, l.created, n)
+	l.t.Cleanup(func() { l.sh("ip netns delete %s", m.namespace) })
+	self, err := os.Executable()
+	require.NoError(l.t, err)
+	require.NoError(l.t, os.Symlink(self, filepath.Join(m.dir, "kv")))
+	require.NoError(l.t, os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(l.hosts), 0o600))
+
+	// All processes of the machine end with its first one.
+	bash := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", m.namespace, "unshare", "--pid", "--mount", "--kill-child", "bash")
+	bash.Dir, bash.Env = m.dir, append(os.Environ(), asProgram+"=1")
+	m.input, err = bash.StdinPipe()
+	require.NoError(l.t, err)
+	out, err := bash.StdoutPipe()
+	require.NoError(l.t, err)
+	require.NoError(l.t, bash.Start())
+	m.output, m.powerOff = bufio.NewScanner(out), func() { _ = bash.Process.Kill() }
+	l.t.Cleanup(func() { m.close(bash) })
+	m.run("exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
+	l.machines[n] = m
+	return m
+}
+
+func (m *machine) close(bash *exec.Cmd) {
+	_ = bash.Wait() // the end of the test has killed it
+	logs, _ := filepath.Glob(filepath.Join(m.dir, "*.log"))
+	for _, log := range logs {
+		if text, _ := os.ReadFile(log); m.t.Failed() {
+			m.t.Logf("%s of %s ends with:\n%s", filepath.Base(log), m.namespace, text[max(0, len(text)-2000):])
+		}
+	}
+}
+
+// lose drops all packets of a machine, so that its neighbours get no refusal either. Its processes keep running.
+func (l *lan) lose(n int) {
+	l.sh(`ip netns exec %s nft 'table inet lost {
+		chain in { type filter hook input priority 0; policy drop; }
+		chain out { type filter hook output priority 0; policy drop; }
+	}'; ip -n %[1]s link set eth0 arp off; ip -n %[1]s -6 address flush dev eth0`, l.machines[n].namespace)
+	delete(l.machines, n)
+}
+
+// run types commands, and returns their output. All of them must succeed.
+func (m *machine) run(commands string) string {
+	m.t.Helper()
+	defer time.AfterFunc(stepLimit, m.powerOff).Stop()
+	fmt.Fprintf(m.input, "failed=0\n%s\necho \"failed=$failed\"\n", commands)
+	var out strings.Builder
+	for m.output.Scan() && m.output.Text() != "failed=0" {
+		require.NotEqual(m.t, "failed=1", m.output.Text(), "%s\n%s", commands, &out)
+		fmt.Fprintln(&out, m.output.Text())
+	}
+	require.Equal(m.t, "failed=0", m.output.Text(), "these commands didn't end:\n%s\n%s", commands, &out)
+	return out.String()
+}
+
+// await repeats a command until its output matches a pattern, and returns the pattern's group.
+func (m *machine) await(command, pattern string) string {
+	m.t.Helper()
+	for end := time.Now().Add(stepLimit); ; time.Sleep(time.Second) {
+		out := m.run(command + " || true")
+		if found := regexp.MustCompile(pattern).FindStringSubmatch(out); found != nil {
+			m.t.Logf("%s\n%s", command, out)
+			return found[1]
+		}
+		require.True(m.t, time.Now().Before(end), "%s never printed %s:\n%s", command, pattern, out)
+	}
+}
+
+// reader follows the page "Three machines", block by block.
+type reader struct {
+	*lan
+	definitions string
+	blocks      []string
+	variables   string // that the page tells its reader to set
+}
+
+// next runs the next blocks on the machines that their first lines name, and returns the output.
+func (r *reader) next(blocks int) (out string) {
+	r.t.Helper()
+	for _, block := range r.blocks[:blocks] {
+		where, _, _ := strings.Cut(block, "\n")
+		for n := 1; n <= 3; n++ {
+			me := fmt.Sprint("10.0.0.", n)
+			if !strings.Contains(where, me) {
+				continue
+			}
+			if r.machines[n] == nil {
+				r.boot(n).run(strings.Replace(r.definitions, "me=10.0.0.1", "me="+me, 1))
+			}
+			out += r.machines[n].run(r.variables + "\n" + block)
+		}
+	}
+	r.blocks = r.blocks[blocks:]
+	return out
+}
+
+func TestMachinesFollowTheGuide(t *testing.T) {
+	page, err := os.ReadFile("../doc/three-machines.md")
+	require.NoError(t, err)
+	r := &reader{lan: newLAN(t)}
+	for _, found := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
+		r.blocks = append(r.blocks, found[1])
+	}
+	r.definitions, r.blocks = r.blocks[0], r.blocks[1:]
+	r.next(3) // the start, a put, and restarts
+	first := r.machines[1]
+
+	r.lose(3)
+	r.variables = "lost=" + first.await("shell status", `kv shell drain (\d+)`)
+	first.run("shell put second write")
+	r.next(2)
+
+	r.lose(2)
+	r.lose(3)
+	r.variables = "cluster=" + first.await("shell status", `--recover-cluster (\d+)`)
+	r.next(1)
+	r.variables = "lost=" + first.await("shell status", `kv remove-failed-stores (\S+)`)
+	assert.Contains(t, r.next(1), "\nhello\n")
+	r.next(2)
+	require.Empty(t, r.blocks, "blocks that the test doesn't run")
+
+	r.lose(1) // the new machines have everything
+	r.machines[2].await("shell get second", `^(write)\n`)
+}
+
+func TestMachinesRunTheComposeFile(t *testing.T) {
+	file, err := os.ReadFile("../doc/docker/compose.yaml")
+	require.NoError(t, err)
+	services := regexp.MustCompile(`(?m)^  (\w+):\n.*\n    command: (.*)$`).FindAllStringSubmatch(string(file), -1)
+	require.Len(t, services, 7, "three schedulers, three stores and the shell")
+	l := newLAN(t)
+	for i, s := range services {
+		l.hosts += fmt.Sprintf("10.0.0.%d %s\n", i+1, s[1])
+	}
+	for i, s := range services[:6] {
+		l.boot(i + 1).run("./kv " + strings.Replace(s[2], "/data", "data", 1) + " >kv.log 2>&1 &")
+	}
+	client, shell := l.boot(7), "./kv "+services[6][2]
+	client.await(shell+" status", `health +(ok)`)
+	client.run(shell + " put a 1")
+	assert.NotContains(t, client.run(shell+" regions"), "?", "the status addresses answer")
+	l.lose(1)
+	l.lose(4)
+	client.await(shell+" get a", `^(1)\n`)
+}
+
+func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
+	dir := t.TempDir()
+	var disks []string
+	for i := range 3 {
+		disk := filepath.Join(dir, fmt.Sprint("store", i+1))
+		needRoot(t, fmt.Sprintf("mkdir %s; mount -t tmpfs -o size=256m tmpfs %[1]s", disk))
+		t.Cleanup(func() { assert.NoError(t, exec.Command("umount", disk).Run()) })
+		disks = append(disks, disk)
+	}
+	t.Parallel()
+	c := newClusterIn(t, dir, slowTicks)
+	kv, random, value := connect(t, c.SchedulerAddr()), rand.NewChaCha8([32]byte{}), make([]byte, 64<<10)
+	var err error
+	for i := 0; err == nil; i++ {
+		_, _ = random.Read(value)
+		err = kv.Put(t.Context(), fmt.Append(nil, "key", i), value)
+	}
+	require.ErrorContains(t, err, "the disk is full")
+	assertServes := func() {
+		_, found, err := kv.Get(step(t), []byte("key0"))
+		require.NoError(t, err)
+		assert.True(t, found)
+		for _, s := range c.List(step(t)) {
+			assert.NotZero(t, s.PID, s.State)
+		}
+	}
+	assertServes()
+
+	fillAndRestart(t, c, disks)
+	assertServes()
+	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: []byte("key")}))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		assert.NoError(c, kv.Put(t.Context(), []byte("k"), value))
+	}, stepLimit, time.Second)
+}
+
+// fillAndRestart kills the stores, lets another program take the rest of their disks, and starts them.
+func fillAndRestart(t *testing.T, c *play.Cluster, disks []string) {
+	for i, id := range c.Stores() {
+		require.NoError(t, c.Kill(id))
+		require.Error(t, exec.Command("cp", "/dev/zero", filepath.Join(disks[i], "other")).Run())
+	}
+	for _, id := range c.Stores() {
+		require.NoError(t, c.Restart(step(t), id))
+	}
+}
