@@ -216,7 +216,7 @@ stress/health: ## cause each problem, follow its remedy, and see the cluster hea
 	$(GO) test -count=1 -parallel 8 -v -run "^($$(grep -o '^func Test\w*' kv/health_test.go | cut -c6- | paste -sd'|' -))$$" ./kv
 	$(GO) test -count=1 -v -run '^Test(ViewOfHealth|ClientFollowsSchedulers|CertificatesAreRenewed)' ./scheduler/node ./kv
 
-stress/machines: ## follow the guide in network namespaces, and fill disks (needs root)
+stress/machines: ## lose machines in network namespaces, fill disks (as root)
 	$(GO) test -count=1 -parallel 3 -timeout 30m -v -run '^TestMachines' ./kv
 
 stress/crash: ## kill -9 a server while it is written to | KILLS=300

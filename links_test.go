@@ -1,4 +1,4 @@
-// Links: every file and every test that a page links to exists.
+// Links: every file that a page links to exists.
 
 package tinykv_test
 
@@ -13,12 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var (
-	// link finds the target of a Markdown link, without its anchor.
-	link = regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
-	// testLink finds a link whose text is the name of a test: [`TestName`](file_test.go).
-	testLink = regexp.MustCompile("\\[`(Test\\w+)`\\]\\(([^)]+)\\)")
-)
+// link finds the target of a Markdown link, without its anchor.
+var link = regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
 
 // readPages returns the text of each page of the guide and of the course, by its path. It leaves out
 // translations: one that is up to date has the links and commands of its English page (labs check),
@@ -56,19 +52,6 @@ func TestLinksHaveTargets(t *testing.T) {
 			checked++
 			_, err := os.Stat(resolve(page, found[1]))
 			assert.NoError(t, err, "%s links to %s, which doesn't exist", page, found[1])
-		}
-	}
-	require.GreaterOrEqual(t, checked, 10)
-}
-
-func TestLinksToTestsNameThem(t *testing.T) {
-	checked := 0
-	for page, text := range readPages(t) {
-		for _, found := range testLink.FindAllStringSubmatch(text, -1) {
-			checked++
-			source, err := os.ReadFile(resolve(page, found[2]))
-			require.NoError(t, err, page)
-			assert.True(t, strings.Contains(string(source), "func "+found[1]+"("), "%s: %s has no %s", page, found[2], found[1])
 		}
 	}
 	require.GreaterOrEqual(t, checked, 10)

@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,5 +78,25 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestOnlyASilentSchedulerIsBlamedForADeadline(t *testing.T) {
+	for left, blamed := range map[time.Duration]bool{0: false, time.Millisecond: false, time.Second: true} {
+		virtualtime.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			n.fake(t, "pd1:2379", member{url: "http://pd1:2379", hangs: time.Now()})
+			c := n.client(t, "pd1:2379")
+			for _, call := range []func(context.Context) error{
+				func(ctx context.Context) error { _, err := c.Members(ctx); return err },
+				func(ctx context.Context) error { _, err := c.Timestamp(ctx); return err },
+			} {
+				ctx, cancel := context.WithTimeout(t.Context(), left)
+				err := call(ctx)
+				cancel()
+				require.ErrorIs(t, err, context.DeadlineExceeded)
+				assert.Equal(t, blamed, strings.Contains(err.Error(), "is it running"), "with %v left: %v", left, err)
+			}
+		})
 	}
 }

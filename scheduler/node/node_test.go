@@ -252,6 +252,7 @@ func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
 }
 
 func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
+	t.Parallel() // it mostly waits
 	dir, peers := t.TempDir(), []string{peerAddr(t), peerAddr(t)}
 	single := start(t, config(t, dir))
 	require.NoError(t, single.Close(step(t)))
@@ -261,6 +262,7 @@ func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 }
 
 func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
+	t.Parallel() // it mostly waits
 	configs := group(t)
 	nodes := startAll(t, configs)
 	pd := connect(t, configs...)
