@@ -266,9 +266,9 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 				target := s.awaitStart(s.addStore())
 				fail(s, target)
 				require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
-				time.Sleep(time.Second)
-				spare := s.awaitStart(s.addStore())
+				time.Sleep(500 * time.Millisecond) // a full store says so within a second or two
 				require.Len(s.t, s.regions()[0].Learners, 1)
+				spare := s.awaitStart(s.addStore())
 				s.awaitStores(45*time.Second, s.leader, s.other, spare)
 				time.Sleep(80 * time.Second) // a pause must end before the test does
 			})
