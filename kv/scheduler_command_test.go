@@ -30,6 +30,7 @@ import (
 	"tinykv/kv/sys/launcher"
 	"tinykv/kv/sys/listener"
 	"tinykv/scheduler/client"
+	"tinykv/scheduler/cluster"
 )
 
 var leaderKills = flag.Int("leader-kills", 0, "kill the leader of the schedulers this many times, and check how soon the next one serves")
@@ -233,7 +234,9 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 		awaitRemedy(t, nil, g.addrs[first], "scheduler-down", "start it with an empty --data-dir")
 		g.place(t, i)
 		awaitAddress(t, g.launch(t, i))
-		awaitHealthy(t, nil, g.addrs[first])
+		require.EventuallyWithT(t, func(c *assert.CollectT) { // the cluster has no stores, which is another problem
+			assert.False(c, problemsAt(c, nil, g.addrs[first]).Has(cluster.SchedulerDown))
+		}, stepLimit, 250*time.Millisecond)
 	}
 	g.processes[first].Kill()
 	_, err = pd.Timestamp(ctx)

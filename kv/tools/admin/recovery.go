@@ -155,8 +155,8 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 		}
 		isFailed := slices.Contains(failed, id)
 		state, err := r.state(ctx, id)
-		if !isFailed && err != nil { // an interrupted run may have made it restart
-			limit, cancel := context.WithTimeout(ctx, callLimit)
+		if !isFailed && err != nil { // an interrupted run may have made it restart, or it has just failed
+			limit, cancel := context.WithTimeout(ctx, silentAfter)
 			err = retry(limit, func() (err error) { state, err = r.state(limit, id); return err })
 			cancel()
 		}
@@ -167,7 +167,7 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 			return nil, fmt.Errorf("store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
 		case !isFailed && err != nil && r.sendsHeartbeats(ctx, id):
 			return nil, fmt.Errorf("store %d still sends heartbeats, but its status address %s does not answer: open that port "+
-				"to this machine; if the store has just failed, wait %v (%w)", id, s.Store.StatusAddress, silentAfter, err)
+				"to this machine (%w)", id, s.Store.StatusAddress, err)
 		case !isFailed && err != nil:
 			return nil, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
 		case !isFailed:
