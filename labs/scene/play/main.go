@@ -59,6 +59,9 @@ func main() {
 	if err := os.WriteFile(page, scene.Page("scenes on your code", figures...), 0o644); err != nil {
 		log.Fatal(err)
 	}
+	if status != 0 {
+		fmt.Println("\nA correct program of another design can differ too. Only the graded tests decide.")
+	}
 	fmt.Println("\nOpen this page in a browser:", page)
 	os.Exit(status)
 }
