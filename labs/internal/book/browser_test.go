@@ -109,10 +109,11 @@ func TestEachSceneStepsToItsEndAndBack(t *testing.T) {
 			assert.Empty(t, problems, "%s at %d pixels", name, width)
 			b.Await(fmt.Sprintf(`(window.figure = [...document.querySelectorAll(".scene")]
 				.find((f) => f.firstChild.textContent === %q)).scrollIntoView() ?? true`, figure.Title))
-			b.Press(strings.Repeat(kb.ArrowRight, len(figure.Steps)-1) + kb.ArrowLeft)
+			b.Await(`figure.querySelector(".steps").lastChild.click() ?? true`)
+			b.Press(kb.ArrowLeft)
 			var shown int
 			b.Eval(`[...figure.querySelectorAll(".frame")].findIndex((f) => f.classList.contains("shown"))`, &shown)
-			assert.Equal(t, len(figure.Steps)-2, shown, "%s: the frame after the arrow keys", name)
+			assert.Equal(t, len(figure.Steps)-2, shown, "%s: the frame after an arrow key", name)
 			b.Screenshot(fmt.Sprint(name, "-", width))
 			b.Await(`figure.querySelector(".steps button").click() ?? true`)
 		}
