@@ -86,6 +86,21 @@ func (g *generator) keys() (keys []string) {
 	return keys
 }
 
+// repeatedKeys returns nothing in a small case. In a large case it lists the keys of small live
+// pairs again and again, so that a result can have more pairs than any scan.
+func (g *generator) repeatedKeys() (keys []string) {
+	var small []string
+	for _, key := range slices.Sorted(maps.Keys(g.model[g.cf])) {
+		if e, has := g.live(key); has && len(key)+len(e.value) < 100 {
+			small = append(small, key)
+		}
+	}
+	for n := g.c.Scale(0, raw.MaxScanLimit+1); len(small) > 0 && len(keys) < n; {
+		keys = append(keys, small...)
+	}
+	return keys
+}
+
 // bounds returns a range, which is seldom inverted.
 func (g *generator) bounds() (lower, upper string) {
 	bound := func() string { return explain.Pick(g.c, "", explain.Pick(g.c, generatedKeys...)) }
@@ -220,7 +235,7 @@ func (g *generator) ttl() {
 }
 
 func (g *generator) batchGet() {
-	keys := g.keys()
+	keys := append(g.repeatedKeys(), g.keys()...)
 	var want []pair
 	for _, key := range keys {
 		if e, has := g.live(key); has {

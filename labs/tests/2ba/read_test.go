@@ -400,5 +400,10 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 				l.CheckEntries(1, list[i].Index, list[j-1].Index+1, uint64(n*logtest.EntryBytes), list[i:min(j, i+n)])
 			}
 		}
+		// At last one entry replaces the whole log, however long. Only a restart shows what is left on the disk.
+		l.Append(1, at.Index+uint64(len(list))+1, slices.Repeat([]uint64{term}, 1+explain.Grows(c, 4400))...)
+		list = l.Append(1, at.Index+1, term+1)
+		l.Reopen(storetest.LoseUnsynced)
+		l.CheckLog(1, at, list)
 	})
 }

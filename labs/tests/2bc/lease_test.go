@@ -154,6 +154,19 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	c.Check(next > s.Clock() && next <= s.Clock()+tick,
 		fmt.Sprintf("at %v, NextTick returns a time within the next %v", s.Clock(), tick), "%v", next)
 	c.Check(!hasLease(s), "store 1 has no lease after the pause", "%s", formatLease(s.View().LeaseUntil))
+
+	// A single store is its own quorum, so its lease shows the time of the last tick that it got.
+	c = storetest.New(t, storetest.Options{Rule: leaseRead, Stores: 1, Config: withLeases})
+	s = c.Elect(1)
+	c.Tick(3)
+	for late := tick + tick/2; late < 24*time.Hour; late *= 3 {
+		s.Pause(late)
+		c.Run()
+		end := s.Clock() + leaseTicks*tick
+		c.Check(hasLease(s) && s.View().LeaseUntil <= end,
+			fmt.Sprintf("store 1 got the last due ticks, so at %v it has a lease that ends by %v", s.Clock(), end),
+			"%s", formatLease(s.View().LeaseUntil))
+	}
 }
 
 // A new leader must apply every write that the old one acknowledged before it serves reads.

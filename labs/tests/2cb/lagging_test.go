@@ -152,30 +152,37 @@ func TestLagCountsMissingBytes(t *testing.T) {
 
 // A follower needs the entries after a snapshot as soon as it has installed it.
 func TestCompactionWaitsForSnapshot(t *testing.T) {
-	c, leader := newCluster(t, neededEntries)
-	late := c.Store(3)
-	writePairs(c, leader, 0, 3)
-	c.Isolate(late)
-	writePairs(c, leader, 3, lagEntries+30)
-	c.Tick(5)
-	checkShort(c, leader)
-	leader.HoldJobs = storetest.Is[store.Stream]
-	c.Heal()
-	c.Tick(5)
-	c.Check(snapshotsSent(leader) == 1, "store 1 sends a snapshot to store 3", "%d snapshots", snapshotsSent(leader))
-	job := runningStream(c, leader)
-	at := job.Effect.(store.Stream).Header.Position
-	c.Logf("store 1 sends the snapshot at %s slowly", storetest.FormatPosition(at))
-	writePairs(c, leader, lagEntries+33, 30)
-	c.Tick(10)
-	c.Check(leader.LogState().Truncated.Index <= at.Index, "store 1 keeps the 30 entries after the snapshot", "%s",
-		logRange(leader))
-	leader.HoldJobs = nil
-	job.Finish()
-	c.Run()
-	c.Check(rejoin(c, leader, late, lagEntries+63) == 0, "store 3 catches up from the log after the first snapshot",
-		"%d more snapshots", snapshotsSent(leader)-1)
-	checkShort(c, leader)
+	for _, newLeader := range []bool{false, true} { // a new leader has no Match for store 3
+		c, leader := newCluster(t, neededEntries)
+		late := c.Store(3)
+		writePairs(c, leader, 0, 3)
+		c.Isolate(late)
+		if newLeader {
+			c.MustSucceed(leader.TransferLeader(c.Store(2)))
+			leader = c.Store(2)
+			c.Tick(2)
+		}
+		writePairs(c, leader, 3, lagEntries+30)
+		c.Tick(5)
+		checkShort(c, leader)
+		leader.HoldJobs = storetest.Is[store.Stream]
+		c.Heal()
+		c.Tick(5)
+		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot", "%d snapshots", snapshotsSent(leader))
+		job := runningStream(c, leader)
+		at := job.Effect.(store.Stream).Header.Position
+		c.Logf("the leader sends the snapshot at %s slowly", storetest.FormatPosition(at))
+		writePairs(c, leader, lagEntries+33, 30)
+		c.Tick(10)
+		c.Check(leader.LogState().Truncated.Index <= at.Index, "the leader keeps the 30 entries after the snapshot", "%s",
+			logRange(leader))
+		leader.HoldJobs = nil
+		job.Finish()
+		c.Run()
+		c.Check(rejoin(c, leader, late, lagEntries+63) == 0, "store 3 catches up from the log after the first snapshot",
+			"%d more snapshots", snapshotsSent(leader)-1)
+		checkShort(c, leader)
+	}
 }
 
 func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {

@@ -178,27 +178,36 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 
 // Entries that are appended between the proposal of a compaction and its application count in full.
 func TestEntriesAfterCompactionCount(t *testing.T) {
-	c, leader := newCluster(t, length, limitBytes)
-	writeLarge(c, leader, 9, 1<<10)
-	end := leader.LogState().Last.Index
-	c.Logf("the network drops acknowledgements of entries after %d", end)
-	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.Raft.Type == raft.MsgAppResp && m.Raft.Index > end {
-			return storetest.Drop
+	for _, scale := range []int{1, 160} { // at 160, the bytes times the entries need more than 32 bits
+		c, leader := newCluster(t, length, func(cfg *store.Config) {
+			cfg.Limits = replica.Limits{CompactBytes: uint64(8*scale) << 10}
+		})
+		writeLarge(c, leader, 9*scale, 1<<10)
+		end := leader.LogState().Last.Index
+		c.Logf("the network drops acknowledgements of entries after %d", end)
+		c.Network = func(m *replica.Message) storetest.Delivery {
+			if m.Raft.Type == raft.MsgAppResp && m.Raft.Index > end {
+				return storetest.Drop
+			}
+			return storetest.Deliver
 		}
-		return storetest.Deliver
+		c.Tick(2)
+		c.Check(len(compactions(c)) == 1,
+			fmt.Sprintf("store 1 proposes one compaction, because its log has %d KiB", 9*scale),
+			"%s", formatCompactions(compactions(c)))
+		c.Logf("store 1 receives %d more writes of 1 KiB", 16*scale)
+		mark := c.Steps()
+		for range 16 * scale {
+			leader.Put("large", valueOf(1<<10))
+		}
+		c.Run()
+		c.ForgetSteps(mark)
+		c.Heal()
+		c.Tick(5)
+		c.Check(leader.LogState().Truncated.Index > end,
+			fmt.Sprintf("the log is truncated beyond %d, because %d KiB follow", end, 16*scale),
+			"it has %s", logRange(leader))
 	}
-	c.Tick(2)
-	c.Check(len(compactions(c)) == 1, "store 1 proposes one compaction, because its log has 9 KiB", "%s",
-		formatCompactions(compactions(c)))
-	for range 16 {
-		leader.Put("large", valueOf(1<<10))
-	}
-	c.Run()
-	c.Heal()
-	c.Tick(5)
-	c.Check(leader.LogState().Truncated.Index > end, fmt.Sprintf("the log is truncated beyond %d, because 16 KiB follow", end),
-		"it has %s", logRange(leader))
 }
 
 func TestOneCompactionAtATime(t *testing.T) {

@@ -142,10 +142,16 @@ func TestRandomRegionsArrive(t *testing.T) {
 		f := newFixture(t, streamIsComplete)
 		keys := []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}}[rng.IntN(4)]
 		h := headerOf(keys)
+		middle := "" // of each key: long keys differ only in their first and last bytes
+		if seed%10 == 9 {
+			middle = strings.Repeat("-", (engine.MaxKeySize-3)>>(2*(5-seed/10)))
+		}
 		random := func(n int) (all []pair) {
 			seen := map[string]bool{}
 			for range n {
-				p := pair{engine.CFs[rng.IntN(len(engine.CFs))], fmt.Sprintf("%c%d", 'a'+rng.IntN(26), rng.IntN(20)), strings.Repeat("v", rng.IntN(300))}
+				cf := engine.CFs[rng.IntN(len(engine.CFs))]
+				key := fmt.Sprintf("%c%s%d", 'a'+rng.IntN(26), middle, rng.IntN(20))
+				p := pair{cf, key, strings.Repeat("v", rng.IntN(300))}
 				if id := fmt.Sprint(p.cf, p.key); !seen[id] {
 					seen[id] = true
 					all = append(all, p)
@@ -157,6 +163,7 @@ func TestRandomRegionsArrive(t *testing.T) {
 		chunkBytes := 30 + rng.IntN(1000)
 		f.logf("seed %d: %d pairs, in chunks of %d bytes, replace %d old ones; range %v", seed, len(sent), chunkBytes, len(old),
 			keys)
+		f.logf("the keys have up to %d bytes", len(middle)+3)
 		chunks := f.chunks(f.engineWith(sent...), h, chunkBytes)
 		storage := f.newStorage()
 		name, complete, err := receive(storage, expected, chunks...)

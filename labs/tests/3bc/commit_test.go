@@ -107,6 +107,12 @@ func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 }
 
 func TestTargetWaitsForSourceWithoutData(t *testing.T) {
+	waitsForFirstSnapshot(t)
+	waitsForInstallation(t)
+	mergesOtherwise(t)
+}
+
+func waitsForFirstSnapshot(t *testing.T) {
 	c, s := newFollower(t, complete, 2)
 	restartWith(s, 1, func(rec *replica.Record) { rec.Tombstone = true })
 	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 7})
@@ -116,7 +122,40 @@ func TestTargetWaitsForSourceWithoutData(t *testing.T) {
 	c.Run()
 	commit(s, 2, takeOver(9))
 	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0, "region 2 waits, and region 1 commits nothing", "%s", s)
-	mergesOtherwise(t)
+}
+
+func waitsForInstallation(t *testing.T) {
+	c, leader := newCluster(t, complete, storetest.Options{Config: func(cfg *store.Config) {
+		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 3, 3
+	}})
+	s := c.Store(3)
+	c.Isolate(s)
+	for range 8 {
+		leader.MustPut("a", "old")
+	}
+	c.Tick(3)
+	c.Logf("store 3 installs snapshots slowly")
+	s.HoldJobs = storetest.Is[store.Install]
+	c.Heal()
+	c.Tick(5)
+	jobs := storetest.Jobs[store.Install](s)
+	c.Check(len(jobs) == 1, "store 3 installs a snapshot of region 1", "%s", s)
+	last := leader.LogState(1).Last.Index + 1
+	c.Logf("the network drops all that tells store 3 that entry %d of region 1 is committed", last)
+	c.Network = func(m *replica.Message) storetest.Delivery {
+		if m.RegionID == 1 && m.To.StoreID == s.ID && m.Raft.Commit >= last {
+			return storetest.Drop
+		}
+		return storetest.Deliver
+	}
+	leader.MustPut("a", "new")
+	c.MustSucceed(leader.Merge(1, 2))
+	c.Tick(1)
+	c.Check(s.LogState(1).Hard.Commit < last, "on store 3 region 2 waits, and region 1 commits nothing", "%s", s)
+	jobs[0].Finish()
+	c.Tick(1)
+	mustHave(s, `2 ["", end)`)
+	mustHold(s, "a=new b=2")
 }
 
 // The source is frozen here, but for an earlier merge, which was rolled back (tikv/tikv#6460).

@@ -101,6 +101,8 @@ type record struct {
 
 func (r record) changes() bool { return r.Kind == mvcc.KindPut || r.Kind == mvcc.KindDelete }
 
+func (r record) age() uint64 { return r.CommitTS - r.StartTS }
+
 // Transactions overlap in time, and their timestamps are next to each other. One reader makes all reads, in any order.
 func TestGeneratedHistories(t *testing.T) {
 	explain.Generate(t, "4a", 400, func(c *explain.Case) {
@@ -126,11 +128,19 @@ func TestGeneratedHistories(t *testing.T) {
 			if c.Large() && len(near) > 4 && c.OneIn(2) { // the ends of the history
 				near = []uint64{near[3], near[len(near)-1], first}
 			}
-			value := h.checkRead(c, key, model[key], explain.Pick(c, near...)+explain.Pick[uint64](c, 1, 1, 0, 2)-1)
+			ts := explain.Pick(c, near...) + explain.Pick[uint64](c, 1, 1, 0, 2) - 1
+			call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
+			value := h.checkRead(c, call, key, model[key], ts)
 			h.Rule = copies
 			h.Check(bytes.Equal(kept, want), "the value of the previous read stays "+explain.Bytes(want), "%s", explain.Bytes(kept))
 			clear(kept) // the caller may do that
 			kept, want = value, slices.Clone(value)
+		}
+		for _, key := range keys { // the slowest transaction has the most records between its start and its end
+			if records := model[key]; len(records) > 0 {
+				slowest := slices.MaxFunc(records, func(a, b record) int { return cmp.Compare(a.age(), b.age()) })
+				h.checkRead(c, "Outcome", key, records, slowest.StartTS)
+			}
 		}
 		h.read()
 		h.reader.Close()
@@ -139,7 +149,8 @@ func TestGeneratedHistories(t *testing.T) {
 	})
 }
 
-// addRecords stores a record above those that the key has, or a run of similar ones.
+// addRecords stores a record above those that the key has, or a run of similar ones. The last
+// transaction of a run has begun as early as it can.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
 	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock, mvcc.KindRollback)
 	gap, age, hint := explain.Pick[uint64](c, 1, 1, 2, 5), explain.Pick[uint64](c, 1, 2, 4, 9), c.IntN(8)
@@ -155,6 +166,9 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		}
 		if r.StartTS = r.CommitTS; kind != mvcc.KindRollback {
 			r.StartTS, r.OverlappedRollback = r.CommitTS-min(age, r.CommitTS-1), overlapped
+			if i > 0 && i == count-1 {
+				r.StartTS = 1
+			}
 			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) { // a transaction ends once
 				r.StartTS++
 				r.CommitTS = max(r.CommitTS, r.StartTS+1)
@@ -182,7 +196,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		}
 		if records = slices.Insert(records, 0, r); i > 0 {
 			h.ForgetSteps(steps + 1)
-			h.Logf("%d more like it, up to %d", i, r.CommitTS)
+			h.Logf("%d more like it, up to %d; the last one has begun at %d", i, r.CommitTS, r.StartTS)
 		}
 	}
 	return records
@@ -193,11 +207,10 @@ func (r record) ended(startTS uint64) bool {
 	return r.StartTS == startTS || r.OverlappedRollback && r.CommitTS == startTS
 }
 
-// checkRead makes one read of any kind, and returns the value if it has one.
-func (h *harness) checkRead(c *explain.Case, user string, records []record, ts uint64) (value []byte) {
+// checkRead calls one method of the reader, and returns the value if the result has one.
+func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
 	key, reader := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(user))))), h.read()
 	unchanged := h.Unchanged("the buffer with the key", key)
-	call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
 	if call == "Outcome" {
 		ts = max(ts, 1) // no transaction starts at 0
 	}
