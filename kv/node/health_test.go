@@ -259,14 +259,17 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 		"killed":  func(_ *scene, m *machine) { m.takeDown(time.Hour, (*process).kill) },
 		"cut off": func(s *scene, m *machine) { m.cutOff(time.Hour, s.leader, s.follower, s.other) },
 		"stuck":   func(_ *scene, m *machine) { m.freeze(2 * time.Minute) },
-		"full":    func(_ *scene, m *machine) { m.setFree(25) },
+		"full": func(s *scene, m *machine) { // during the move, because the scheduler doesn't choose a full store
+			s.leader.pause("before-stream", 5*time.Second)
+			time.AfterFunc(time.Second, func() { m.setFree(25) })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 				target := s.awaitStart(s.addStore())
 				fail(s, target)
 				require.NoError(s.t, s.currentScheduler().DrainStore(s.follower.id()))
-				time.Sleep(500 * time.Millisecond) // a full store says so within a second or two
+				time.Sleep(time.Second)
 				require.Len(s.t, s.regions()[0].Learners, 1)
 				spare := s.awaitStart(s.addStore())
 				s.awaitStores(45*time.Second, s.leader, s.other, spare)
