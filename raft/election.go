@@ -129,9 +129,10 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 // MsgVote if the log is up to date and one of these conditions holds:
 //   - The node has already voted for m.From. A candidate can ask twice, because the first response
 //     can get lost.
-//   - The node has not voted in this term, and knows no leader of this term. If the node has not
-//     voted but knows a leader, the candidate can't win. Then both a grant and a rejection are
-//     correct.
+//   - The node has not voted in this term, and knows no leader of this term.
+//
+// In one case you can choose: the log is up to date, and the node has not voted, but knows a leader
+// of this term. The candidate can't win then, so both a grant and a rejection are correct.
 //
 // A granted MsgVote sets r.vote and restarts the election timer. A rejected MsgVote does neither.
 //

@@ -13,8 +13,8 @@ import "fmt"
 //   - The fields applied and applying are both max(applied, FirstIndex-1). The entries before
 //     FirstIndex are in the snapshot, so the application has them already. An entry must not be
 //     applied twice.
-//   - The commit index is the maximum of hard.Commit and the applied index. hard.Commit can be
-//     below the applied index, because the caller doesn't always sync a new commit index.
+//   - The field committed is max(hard.Commit, applied, FirstIndex-1). hard.Commit can be the lowest
+//     of the three, because the caller doesn't always sync a new commit index.
 //   - lastConfIndex is the last index. newRaftLog doesn't search the log, so it must assume that
 //     the last entry is a configuration change.
 //

@@ -28,9 +28,11 @@ type Iterator struct {
 	keyOnly bool
 }
 
-// NewIterator returns an Iterator before the first pair of the range, in the direction of the scan.
+// NewIterator returns an Iterator over the range of options. The first call of Next returns the
+// first pair of the range, in the direction of the scan.
+//
 // The iterator reads the values at the timestamp read.TS, and ignores options.Limit. The caller
-// must close it before snap. Errors come from the snapshot.
+// must close the iterator first, and snap afterwards. Errors come from the snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
 	if options.Reverse {
@@ -45,7 +47,7 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 	return &Iterator{scanner: scanner, reader: mvcc.NewReader(snap), read: read, keyOnly: options.KeyOnly}, nil
 }
 
-// Next returns the next pair. With keyOnly every value is nil.
+// Next returns the next pair. If the scan's options have KeyOnly set, the pair's Value is nil.
 //
 // Next treats each key as Get does (blockedBy, valueOfLock), and skips a key without a value. Where
 // Get would return an error, such as a KeyIsLockedError, the key gets a pair with that error in

@@ -132,46 +132,57 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys, and commits the transaction. Afterwards c.outcome, c.commitTS and c.rest
-// tell Finish what to do. Set c.outcome to committed or rolledBack only if that outcome is certain.
-// There are three outcomes:
-//   - committed: the error is nil. c.rest has the keys that are still locked.
-//   - rolledBack: the transaction can never commit. c.rest has the keys that are perhaps locked. If
-//     any prewrite was Unanswered, c.rest has all keys.
-//   - unknown: run has sent a request that would commit the transaction, and doesn't know whether a
-//     store has executed that request or will execute it later. The error wraps ErrUndetermined and
-//     the cause.
+// run prewrites all keys, and commits the transaction.
 //
-// The first phase sends the prewrite that [commit.request] builds from c.minCommitTS, c.async and
-// c.onePhase. If some parts of the prewrite are blocked by locks, only these parts are sent again.
-// Before each new attempt, call checkWait, which can forbid the attempt, and then pass the locks to
-// [resolve]. checkWait reads c.unanswered, which says whether any prewrite so far was Unanswered.
+// # The result
+//
+// c.outcome, c.commitTS and c.rest tell Finish what to do. c.outcome is one of these three:
+//   - committed: the error is nil. c.rest has the keys that are still locked.
+//   - rolledBack: the transaction can certainly never commit. c.rest has the keys that are perhaps
+//     locked. If any prewrite was Unanswered, c.rest has all keys.
+//   - unknown: run has sent a request that would commit the transaction, and has no answer. The
+//     error wraps ErrUndetermined and the cause.
+//
+// # The first phase
+//
+// Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. If
+// locks block some parts of the prewrite, repeat these steps until no part is blocked:
+//  1. Update c.async (see below), and c.unanswered, which says whether any prewrite so far was
+//     Unanswered.
+//  2. Call checkWait. An error of checkWait means that the prewrite has failed.
+//  3. Pass the locks to [resolve].
+//  4. Send only the blocked parts again.
+//
+// If the prewrite fails, the outcome is usually rolledBack. But the outcome is unknown if all these
+// conditions hold:
+//   - c.async or c.onePhase is still true.
+//   - c.unanswered is true, so a copy of the request can still commit the transaction.
+//   - The error is not a refusal (isRefusal).
+//
+// # Fast commits
 //
 // With c.async or c.onePhase, the prewrite itself can commit the transaction:
-//   - The commit timestamp must not be below the commit timestamp of a transaction that has already
-//     finished. So set c.minCommitTS to a new timestamp before the first prewrite.
+//   - Set c.minCommitTS to a new timestamp before the first prewrite. The transaction must not
+//     commit below a transaction that has already finished.
 //   - If a part has a OnePCCommitTS, the transaction is committed at that timestamp, and has no
 //     locks.
 //   - If a part succeeds without a MinCommitTS, c.async becomes false and stays false.
 //   - If c.async is still true when all parts have succeeded, the transaction is committed at the
 //     greatest MinCommitTS.
 //
-// If the prewrite fails, the outcome is usually rolledBack. But the outcome is unknown if all these
-// conditions hold:
-//   - c.async or c.onePhase is still true.
-//   - Some prewrite was Unanswered, so a copy of the request can still commit the transaction.
-//   - The error is not a refusal (isRefusal).
+// # The second phase
 //
-// If the prewrite succeeds but doesn't commit the transaction, the second phase follows. The commit
-// of the primary decides (Cluster.CommitPrimary, with [commit.keys]):
-//   - The commit timestamp must be above the timestamp of every read that ran before the locks were
-//     written. So run gets the timestamp after the prewrite (commitTimestamp). That timestamp is
-//     >= c.minCommitTS, so raise c.minCommitTS whenever a store returns a higher MinCommitTS. If
-//     commitTimestamp fails, the outcome is rolledBack.
-//   - A CommitTSExpiredError contains a higher MinCommitTS. run tries again with a new timestamp.
-//   - A TxnLockNotFoundError proves that the transaction is rolled back.
-//   - After any other error of CommitPrimary the outcome is unknown. The cluster repeats requests,
-//     so it is possible that an earlier copy of the request has succeeded.
+// The second phase follows if the prewrite has succeeded, but has not committed the transaction.
+// Get the commit timestamp now (commitTimestamp), so that it is above every read that has missed
+// the locks. commitTimestamp returns at least c.minCommitTS, so raise c.minCommitTS whenever a store
+// returns a higher MinCommitTS. If commitTimestamp fails, the outcome is rolledBack.
+//
+// Then call Cluster.CommitPrimary with [commit.keys]. Its error decides:
+//   - nil: the outcome is committed.
+//   - CommitTSExpiredError: the error has a higher MinCommitTS. Try again with a new timestamp.
+//   - TxnLockNotFoundError: the outcome is rolledBack.
+//   - Any other error: the outcome is unknown. The cluster repeats requests, so an earlier copy of
+//     the request has perhaps succeeded.
 func (c *commit) run(ctx context.Context) error {
 	if err := c.prewrite(ctx); err != nil {
 		if (c.async || c.onePhase) && c.unanswered && !isRefusal(err) { // the copy would commit the transaction

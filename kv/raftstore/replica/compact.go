@@ -148,19 +148,15 @@ func (r *Replica) logTooLong() bool {
 // You may assume that this peer is the leader. leaderStatus has the last index and the members'
 // progress.
 //
-// For each member, let m = max(Match, Snapshot). The member needs no entry up to that index: the
-// member has these entries, or will get them in a snapshot. If Match and Snapshot are both 0, the
-// member has not responded in this term. Then let m = r.compact.floor.
-//
-// Ignore each member whose m is too far below the last index (lagsTooFar). Let n be the minimum of
-// r.applied.Index and the m of each remaining member.
-//
-// Each compaction adds an entry to the log, so a small compaction is not useful. Let target be
-// r.compact.target. The result is n, except that the result is 0 if
-//
-//	8 * (n - target) < last index - target
-//
-// It is possible that n < target. The result is then 0 too.
+// Compute the result in four steps:
+//  1. For each member, let m = max(Match, Snapshot). The member has the entries up to m, or will
+//     get these entries in a snapshot. If m is 0, the member has not responded in this term. Then
+//     let m = r.compact.floor instead.
+//  2. Ignore each member whose m is too far below the last index (lagsTooFar).
+//  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
+//  4. Each compaction adds an entry to the log, so a small compaction is not useful. Let target be
+//     r.compact.target. The result is 0 if n < target, or if 8*(n - target) < last index - target.
+//     Otherwise the result is n.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target

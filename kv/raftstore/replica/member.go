@@ -117,9 +117,9 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //     applied position (batchFor), so a crash can't separate the two.
 //   - If this peer is no longer a member, it is marked as removed (detectRemoval).
 //
-// Raft's ConfChange has a list, Changes. Only Changes[0] changes the peers of a.region. If there is
-// a second change, it turns a voter into a learner, and that learner is still a peer of the region
-// (joint.go).
+// Raft's ConfChange has a list, Changes. Compute the new peers of a.region from Changes[0] alone.
+// You may assume that a second change only turns a voter into a learner (joint.go), so a second
+// change neither adds nor removes a peer.
 //
 // An entry without Changes comes from raft itself, and ends a joint configuration. For such an
 // entry ConfVer is not checked, and a.region stays as it is. The other rules above apply.

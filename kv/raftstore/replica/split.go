@@ -154,10 +154,10 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //
 // Otherwise, afterwards:
 //   - a.region is what remains of the region. The next entry applies to that smaller region.
-//   - One batch has the records (PutRecord) of this store's peers of all resulting regions. Ask
-//     batchFor for a batch with enough room for all writes of the split. The same batch has
-//     InitialPosition as the applied position of each new region (PutApplied). So a restart finds
-//     all regions, or only the old region. No data moves.
+//   - Each resulting region has a record for its peer on this store (PutRecord). Each new region
+//     has the applied position InitialPosition (PutApplied). No data moves.
+//   - All these writes are in one batch, so a restart finds all regions, or only the old region.
+//     Ask batchFor for a batch with enough room.
 //   - Each new peer has the same role (voter or learner) as the old region's peer on the same
 //     store. a.conf has the old roles. If a.conf is joint, the new configurations are joint too.
 //   - a.w.Created has this store's new peers, so that the store runs them. Campaign is set if this

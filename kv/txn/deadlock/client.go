@@ -20,6 +20,9 @@ const (
 	lastPause  = 256 * time.Millisecond
 )
 
+// addressLife is how long the client trusts the detector's address. A store that hangs sends no error.
+const addressLife = time.Second
+
 // Client reports waits to the detector. Its methods may be called from any goroutine.
 type Client struct {
 	find func(context.Context) (addr string, err error)
@@ -28,7 +31,7 @@ type Client struct {
 	mu    sync.Mutex // guards all below
 	addr  string
 	conn  *grpc.ClientConn // to addr
-	found bool             // addr is the detector, as far as the client knows
+	found time.Time        // when find has last returned addr; zero after an error
 }
 
 // NewClient returns a client. find returns the address of the store that leads the first region.
@@ -47,7 +50,7 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 			return err
 		}
 		c.mu.Lock()
-		c.found = false
+		c.found = time.Time{}
 		c.mu.Unlock()
 		if time.Since(begun) > lastPause { // that detector has worked for a while
 			pause = firstPause
@@ -97,7 +100,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	conn, found := c.conn, c.found
 	c.mu.Unlock()
-	if found {
+	if time.Since(found) < addressLife {
 		return conn, nil
 	}
 	addr, err := c.find(ctx)
@@ -107,7 +110,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if addr == c.addr {
-		c.found = true
+		c.found = time.Now()
 		return c.conn, nil
 	}
 	conn, err = dial.GRPC(addr, c.dial...)
@@ -118,7 +121,7 @@ func (c *Client) connect(ctx context.Context) (*grpc.ClientConn, error) {
 		c.conn.Close() // the old detector no longer needs the waits that this store has reported
 	}
 	c.addr, c.conn = addr, conn
-	c.found = true
+	c.found = time.Now()
 	return conn, nil
 }
 
