@@ -209,13 +209,13 @@ func (r *raft) recordVote(id uint64, granted bool) {
 // You may assume that this node is a candidate or a pre-candidate.
 //
 // There are four cases:
-//   - A quorum has granted its pre-votes. The node becomes a candidate of the next term and asks
-//     for votes, without Force.
-//   - A quorum has granted its votes. The node becomes the leader of r.term. The node has the state
-//     of a leader (initLeader), no r.candidate, and new timers (enterTerm). The log ends with a
-//     new, empty entry (appendEntry). Entries of earlier terms will be committed together with the
-//     new entry (§5.4.2, §8).
-//   - So many voters have rejected that the other voters are not a quorum. The node has lost
+//   - If a quorum has granted pre-votes, the node becomes a candidate of the next term and asks for
+//     votes, without Force.
+//   - If a quorum has granted votes, the node becomes the leader of r.term. Afterwards the node has
+//     the state of a leader (initLeader), no r.candidate, and new timers (enterTerm). The log ends
+//     with a new, empty entry (appendEntry). Entries of earlier terms will be committed together
+//     with the new entry (§5.4.2, §8).
+//   - If the voters that have not rejected are too few for a quorum, the node has lost
 //     (loseElection).
 //   - Otherwise nothing changes.
 //

@@ -251,11 +251,12 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 	return nil
 }
 
-// switchToConfig changes the configuration of this node: r.members = next. Call noteRemoval with
-// the new configuration first, while r.members is still the old configuration.
+// switchToConfig changes the configuration of this node to next. First call noteRemoval with next,
+// while r.members is still the old configuration. Then set r.members = next.
 //
 // The new configuration has other quorums, and it is possible that no further message arrives. So
-// switchToConfig must check at once what the earlier responses decide now.
+// switchToConfig must check at once whether the responses that have already arrived are enough for
+// a new quorum.
 //
 // On a leader, afterwards:
 //   - Each member of the new configuration has a progress, and no other node has one (progressOf).

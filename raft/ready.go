@@ -91,17 +91,17 @@ func (r *raft) outputDue() bool {
 //     them.
 //   - The messages and read states in the outbox, including the messages that buildOutput adds. The
 //     outbox is empty afterwards.
-//   - The committed entries from log.applying+1 up to and including applyLimit, at most
-//     Config.MaxApplyBytes of them in one Ready. log.applying moves to the last returned entry. The
-//     returned entries no longer count towards the leader's limit for uncommitted entries
-//     (releaseUncommitted).
+//   - The committed entries from log.applying+1 up to and including applyLimit.
+//     Config.MaxApplyBytes limits their total size in one Ready. log.applying moves to the last
+//     returned entry. The returned entries no longer count towards the leader's limit for
+//     uncommitted entries (releaseUncommitted).
 //
 // The caller owns the result, and is allowed to append to its slices. Such an append must not
 // change the node. The entries are shared with the log, not copied (U3).
 //
 // Ready.Messages begins with the messages of outbox.immediate. Only these messages are allowed to
-// leave before the write to disk. Ready.immediate says how many they are. Ready.immediate is 0 in
-// two cases:
+// leave before the write to disk. Ready.immediate is the number of these messages. Ready.immediate
+// is 0 in two cases:
 //   - The term is not durable yet: durableTerm != term. If messages left now, the node could become
 //     the leader of the same term a second time after a crash.
 //   - Config.SequentialAppend is set.
@@ -244,8 +244,8 @@ func (u *unstable) takeSnapshot() *Snapshot {
 // Without AsyncStorage, Advance also means:
 //   - The write of the Ready is durable (persistedTo).
 //   - The entries up to log.applying are applied (appliedTo). There is one exception. If a snapshot
-//     has arrived after the Ready, that snapshot is still pending, and log.applying is already its
-//     index. Then the applied index must not change.
+//     has arrived after the Ready, the applied index must not change. In that case log.applying is
+//     already the index of the snapshot, but the snapshot is still pending.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)

@@ -140,11 +140,11 @@ func (p *progress) sent(entries []Entry) {
 // its log unchanged, and acknowledge r.log.committed. Committed entries are known to be equal.
 //
 // If the log has no entry m.Index with the term m.LogTerm, the follower rejects the append
-// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. Its Hint is the
-// highest index k of the log with k <= m.Index and term(k) <= m.LogTerm, and its LogTerm is
-// term(k). The logs can't be equal after k, so the leader needs one round trip for each differing
-// term, not for each entry (end of §5.3). If the search for k reaches an index whose term is
-// compacted, Hint is that index and LogTerm is 0.
+// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. Let k be the highest
+// index of the log with k <= m.Index and term(k) <= m.LogTerm. The rejection has Hint = k and
+// LogTerm = term(k). The logs can't be equal after k. With this hint, the leader needs one round
+// trip for each differing term, not for each entry (end of §5.3). If the search for k reaches an
+// index whose term is compacted, Hint is that index and LogTerm is 0.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
@@ -320,8 +320,9 @@ func (p *progress) rejected(prev, hint uint64) {
 // You may assume that this node is the leader.
 //
 // Context is the number of the present round of heartbeats, r.leader.reads.round. For a member with
-// the progress p, Commit is min(p.match, r.log.committed). A member does not check its log when a
-// heartbeat arrives, and its entries after p.match can differ from the leader's entries.
+// the progress p, Commit is min(p.match, r.log.committed). A higher Commit would not be safe: the
+// member's entries after p.match can differ from the leader's entries, and a member does not check
+// its log when a heartbeat arrives.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]

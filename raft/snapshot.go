@@ -76,16 +76,16 @@ func (m *Message) checkSnapshot() error {
 //     and its last term is meta.Term. r.log.applied doesn't change.
 //   - The snapshot is pending in the log's unstable part, and the next Ready returns the snapshot
 //     in place of the entries that it covers.
-//   - The log has no records of unfinished writes (r.log.writes). When such a write ends, it must
-//     mark nothing as durable.
+//   - r.log.writes, the list of unfinished writes, is empty. A write that began before the snapshot
+//     can still end, but must then mark nothing as durable.
 //   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
 //     is not a member of that configuration.
 //   - The log has its own copy of the metadata (ConfState.clone), because other nodes can share m.
 //     The snapshot's Data needs no copy.
 //
 // In all three cases the follower answers with a MsgAppResp that must leave only after the write to
-// disk (sendDeferred). Its Index is the new value of r.log.committed: the two logs are equal up to
-// that index.
+// disk (sendDeferred). The Index of the response is the new value of r.log.committed: the two logs
+// are equal up to that index.
 //
 // If Storage fails, handleSnapshot returns the error, changes nothing and sends nothing.
 func (r *raft) handleSnapshot(m *Message) error {
@@ -126,8 +126,8 @@ func (l *raftLog) restore(s *Snapshot) {
 // Otherwise the member's state becomes ProgressProbe with probeSent set, so the next append waits
 // for a response to a heartbeat. With p as the member's progress, p.next depends on status:
 //   - SnapshotFinish: the snapshot has arrived, and p.next becomes p.pendingSnapshot+1.
-//   - Any other status: p.next doesn't change. That entry is compacted, so the leader will send
-//     another snapshot.
+//   - Any other status: p.next doesn't change. The entry at p.next is compacted, so the leader will
+//     send another snapshot.
 //
 // p.match never changes here, because it is possible that the member has not installed the snapshot
 // yet.

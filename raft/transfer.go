@@ -60,13 +60,13 @@ func (r *raft) transferring() bool {
 // maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
 // both conditions hold:
 //   - p.id is the transferee.
-//   - p.match == r.log.last(), so no voter can reject the target because of its log.
+//   - p.match == r.log.last(), so the transferee's log is up to date for every voter.
 //
 // You may assume that this node is the leader. The function runs whenever p.match has risen.
 //
-// The message can arrive at any time, even after the transfer was aborted, and the target doesn't
-// wait for the end of a lease. So set reads.leaseRevoked when you send the message. The leader then
-// has no lease for the rest of its term.
+// The message can arrive at any time, even after the transfer was aborted. The transferee then
+// campaigns, and doesn't wait for the end of a lease. So set reads.leaseRevoked when you send the
+// message. The leader then has no lease for the rest of its term.
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return

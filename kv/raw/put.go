@@ -58,8 +58,8 @@ func ttlOf(i int, ttls []uint64) uint64 {
 }
 
 // addPut checks key and value (checkPair), and adds a put of the pair to batch. The batch gets the
-// stored form of the value (encodeValue). The stored form includes the expiry time of the pair,
-// which [expiry] computes from the arguments ttl and now.
+// stored form of the value (encodeValue). The stored form includes the expiry time of the pair. The
+// function [expiry] computes that time from the arguments ttl and now.
 //
 // After an error batch is unchanged. The errors are ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
 // and ErrBadTTL.

@@ -40,8 +40,8 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write calls f with the column family that cfName names, and writes the batch that f returns in
-// one Write of s.storage.
+// write calls f with the column family that cfName names. f returns a batch. write then stores that
+// batch with one Write of s.storage.
 //
 // write takes shared latches on the batch's keys (latchShared) before the Write, and holds them
 // until the Write has returned. write releases the latches on every path.
@@ -72,8 +72,8 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 // requests must not write any key in the list keys. So:
 //   - readModifyWrite takes exclusive latches on these keys (latches.Exclusive) before the
 //     snapshot, and holds them until the Write has returned. It releases the latches on every path.
-//   - The Write gets the kvrpcpb.Context that evaluate returns, instead of rc. With that context
-//     the Write fails if another peer has been the region's leader since the snapshot.
+//   - evaluate also returns a kvrpcpb.Context. Pass that context to the Write, instead of rc. With
+//     that context the Write fails if another peer has been the region's leader since the snapshot.
 //
 // readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
 // of the storage.

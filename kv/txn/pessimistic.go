@@ -89,8 +89,8 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //
 // If the key already has a lock, there are four cases:
 //   - The lock belongs to another transaction. The error is KeyIsLockedError.
-//   - This transaction has prewritten the key, and the value in the lock must not be lost. The
-//     error is ErrBadMutation.
+//   - This transaction has prewritten the key. The error is ErrBadMutation, because the value in
+//     the lock must not be lost.
 //   - The lock is this transaction's pessimistic lock, with ForUpdateTS >= req.ForUpdateTS. The
 //     lock stays as it is, and lockKey succeeds.
 //   - The lock is this transaction's pessimistic lock, with a lower ForUpdateTS. The new lock

@@ -49,12 +49,13 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 
 // Next returns the next pair. If the scan's options have KeyOnly set, the pair's Value is nil.
 //
-// Next treats each key as Get does (blockedBy, valueOfLock), and skips a key without a value. Where
-// Get would return an error, such as a KeyIsLockedError, the key gets a pair with that error in
-// Pair.Err. A stored key that doesn't decode gets such a pair, too.
+// Next treats each key as Get does (blockedBy, valueOfLock), and skips a key without a value. If
+// Get would return an error for a key, such as a KeyIsLockedError, Next returns a pair for that key
+// with the error in Pair.Err. If a stored key doesn't decode, Next also returns a pair with the
+// error in Pair.Err.
 //
-// ok is false at the end of the range. It is also false if the scanner has failed: Close returns
-// that error.
+// ok is false at the end of the range. ok is also false if the iterator's scanner has failed. Close
+// then returns the scanner's error.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()
@@ -80,8 +81,8 @@ func (it *Iterator) Close() error {
 
 // Scan returns the first options.Limit pairs of an [Iterator].
 //
-// A locked key doesn't end the scan, so that the client learns of many locks at once. Its pair
-// counts towards Limit.
+// A locked key doesn't end the scan, so that the client learns of many locks at once. The pair of a
+// locked key counts towards Limit.
 //
 // Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
 // a with its value, and c with a KeyIsLockedError.

@@ -21,8 +21,8 @@ const tolerance = 0.02
 //
 // To compare two stores as places for a replica, use the first rule in which the two stores differ:
 //  1. A store that is not lost is better than a lost store.
-//  2. The store whose location has less in common with the locations of the region's other replicas
-//     is better ([shared]).
+//  2. Compare the location of each store with the locations of the region's other replicas
+//     ([shared]). The store that has less in common with these locations is better.
 //  3. The store with the lower load is better.
 //
 // A store can get a new replica only if the store is in all.accepting, has no replica of r, and is
@@ -37,8 +37,8 @@ const tolerance = 0.02
 //  4. A replica can move to a better place. Of all possible moves, check chooses the move with the
 //     greatest improvement, according to the three rules above.
 //  5. The leadership can move, in a single step, to the follower that [stores.operator] would
-//     choose. After the move, the old store must still lead more than 1+tolerance times as many
-//     regions as the new store.
+//     choose. Let a and b be the numbers of regions that the old store and the new store would lead
+//     after the move. The move is allowed only if a > (1+tolerance)*b.
 //
 // If the new store is better only by rule 3, the load, a move needs two more conditions. First, the
 // old store responds, because a store that is silent now can come back. Second, after the move the

@@ -37,7 +37,7 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 //   - Both have the same ConfVer, but different sets of peers. The order of the peers doesn't
 //     matter.
 //
-// Otherwise info replaces the record and all other regions that info overlaps, in the fields
+// Otherwise info replaces the record and all other regions that info overlaps. Make this change in
 // rs.byID, rs.ordered and rs.loads. Every peer counts for the load of its store, also a learner.
 // Most heartbeats don't change a range, and such a heartbeat should not move the elements of
 // rs.ordered.
@@ -181,8 +181,8 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 }
 
 // previous returns the region just before the region that contains key: the End of the result is
-// the Start of key's region. previous returns false if the view has no region for key, or no region
-// that ends there.
+// the Start of key's region. previous returns false if the view has no region for key, or if no
+// region ends at the Start of key's region.
 //
 // Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the keys
 // b, g and n, previous returns false.

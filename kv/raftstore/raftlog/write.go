@@ -97,8 +97,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	}
 }
 
-// stageAppend adds writes to the batch that store the given entries. These new entries replace all
-// old entries of the region with an index >= entries[0].Index.
+// stageAppend adds writes to the batch. These writes store the given entries. The new entries
+// replace all old entries of the region with an index >= entries[0].Index.
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //

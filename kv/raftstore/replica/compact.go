@@ -201,10 +201,10 @@ func (r *Replica) DataSynced(applied uint64) {
 // truncateLog removes the entries that the log no longer needs. It runs in each turn.
 //
 // An entry can be removed if the leader has allowed its removal, and if its effect is durable in
-// the data store (R6). These are the entries up to and including min(r.compact.target,
-// r.compact.durable). Add their removal to w.Log (Batch.Compact). r.compact.truncated becomes the
-// position of the last removed entry. If these entries are gone already, truncateLog writes
-// nothing.
+// the data store (R6). Both conditions hold for the entries up to and including
+// min(r.compact.target, r.compact.durable). Add their removal to w.Log (Batch.Compact).
+// r.compact.truncated becomes the position of the last removed entry. If these entries are gone
+// already, truncateLog writes nothing.
 //
 // The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
 // harm.

@@ -185,8 +185,8 @@ func (r *Replica) adopt(in *Install) {
 //   - The record of this peer, with the snapshot's region and configuration (PutRecord).
 //   - The snapshot's position as the applied position (PutApplied).
 //
-// r.install.started grows by one. During the installation an engine snapshot can have a mix of old
-// and new data. Readers check that counter to detect this case.
+// Increase the counter r.install.started by one. Readers use the counter to detect an installation,
+// because an engine snapshot from the time of an installation can have a mix of old and new data.
 func (r *Replica) startInstall(w *Work) {
 	if !r.install.startPending {
 		return

@@ -180,10 +180,11 @@ func (r *Replica) CheckMerging() error {
 // is possible that the PrepareMerge never reaches that peer. So applyCommitMerge freezes the source
 // ([Replica.freeze]). Afterwards:
 //   - a.region has the keys of both regions. No data is copied or deleted.
-//   - Its Version is max(the target's Version, the frozen source's Version) + 1. So the merged
-//     region replaces both regions in every cache.
-//   - Its Merged has the source's list, then the target's list, then the source's id. Only the last
-//     maxMerged ids stay. The old lists have not changed, because copies of the regions share them.
+//   - The Version of a.region is max(the target's Version, the frozen source's Version) + 1. So the
+//     merged region replaces both regions in every cache.
+//   - The list Merged of a.region has the ids in the source's Merged, then the ids in the target's
+//     Merged, then the source's id. Only the last maxMerged ids stay. The old lists have not
+//     changed, because copies of the regions share them.
 //   - One batch does three things: it writes the target's record, writes a tombstone with the
 //     source's region, and deletes the source's applied position (appliedKey). So a restart finds
 //     the whole merge, or nothing of the merge.

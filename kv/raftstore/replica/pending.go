@@ -31,9 +31,9 @@ func (q *proposalQueue) len() int { return len(q.queue) }
 // push adds a new proposal.
 func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 
-// entryApplied answers the proposals whose outcome is now known (Work.answer), and removes them
-// from the queue. An entry has just been applied. The arguments are the index, the term and the
-// result (err) of that entry.
+// entryApplied runs just after an entry has been applied. The arguments are the index, the term and
+// the result (err) of that entry. entryApplied answers the proposals whose outcome is now known
+// (Work.answer), and removes them from the queue.
 //
 // For a proposal p:
 //   - If p.index == index and p.term == term, the applied entry is the entry of p. Answer p with

@@ -62,8 +62,9 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose makes the request with this id wait for the entry that the caller has just proposed to
-// raft. The proposal can be of any kind, and err is what raft returned for the proposal.
+// propose runs just after the caller has proposed an entry to raft. The proposal can be of any
+// kind, and err is what raft returned for the proposal. propose makes the request with this id wait
+// for that entry.
 //
 // You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
 // its log.

@@ -95,9 +95,9 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers the reads of each batch in r.reads.confirmed with index <= r.applied.Index,
-// oldest first (Work.answerRead, with r.leadTerm). The answered reads leave the queue and no longer
-// count in r.reads.count.
+// answerReads answers reads from r.reads.confirmed, oldest first (Work.answerRead, with
+// r.leadTerm). The reads of a batch are answered if the batch has index <= r.applied.Index. The
+// answered reads leave the queue and no longer count in r.reads.count.
 //
 // You may assume two things:
 //   - The data store has all applied entries when the answers leave, because Data comes before

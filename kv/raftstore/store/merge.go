@@ -75,13 +75,15 @@ func (s *Store) advanceMerges() {
 // You may assume that p is frozen. Below, m is p.Merging().
 //
 // The first case that fits applies:
-//  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch. The target
-//     commits the merge (Replica.CommitMerge). Wake the target's peer first ([Store.wake]), because
-//     it is perhaps hibernating. Afterwards queue that peer for a turn (enqueueReady).
-//  2. The target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain the
-//     source. The merge can never be committed, so p rolls the merge back (Replica.RollbackMerge).
-//  3. The target has no peer on this store, and the target's last known epoch is not newer than
-//     m.TargetEpoch. Only another store can decide, so p gives its leadership to a peer on another
+//  1. If the target has a peer on this store, and that peer's epoch is m.TargetEpoch, take three
+//     steps. First wake that peer ([Store.wake]), because the peer is perhaps hibernating. Then ask
+//     the peer to commit the merge (Replica.CommitMerge). Finally queue the peer for a turn
+//     (enqueueReady).
+//  2. If the target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain
+//     the source, the merge can never be committed. So p rolls the merge back
+//     (Replica.RollbackMerge).
+//  3. If the target has no peer on this store, and the target's last known epoch is not newer than
+//     m.TargetEpoch, only another store can decide. So p gives its leadership to a peer on another
 //     store (Replica.PassLeadership).
 //  4. Otherwise nothing happens.
 //

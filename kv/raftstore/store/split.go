@@ -83,13 +83,13 @@ func (s *Store) addCreated(w *replica.Work) error {
 // (Config.Log).
 //
 // There are three cases:
-//  1. The store doesn't know the region. The region gets a new log.
-//  2. A message has created a peer without data, so Last in the state of the region's log is zero.
-//     The region gets a new log, which keeps the term and the vote of that peer. If the peer is
-//     running ([Store.peer]), take the term and the vote from Replica.HardState, because the values
-//     on disk can be older.
-//  3. Last in the state of the region's log is not zero. A crash has lost the region's record, and
-//     the split is applied again. Other peers rely on the whole log, so the log stays as it is.
+//  1. If the store doesn't know the region, the region gets a new log.
+//  2. If the region has a log, and the field Last of the log's state is zero, then a message has
+//     created a peer without data. The region gets a new log, which keeps the term and the vote of
+//     that peer. If the peer is running ([Store.peer]), take the term and the vote from
+//     Replica.HardState, because the values on disk can be older.
+//  3. If Last is not zero, then a crash has lost the region's record, and the split is applied
+//     again. Other peers rely on the whole log, so the log stays as it is.
 //
 // A new log starts at replica.InitialPosition, and that position is committed. The write of a new
 // log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a

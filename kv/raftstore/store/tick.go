@@ -13,8 +13,8 @@ func (s *Store) NextTick() time.Duration { return s.nextTick }
 
 // tick gives every awake peer all ticks with a due time <= now, where now is the present time.
 // Ticks are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on. A
-// peer gets each tick with the time at which the tick was due, oldest first. Afterwards s.nextTick
-// is the first due time > now, and the awake peers are queued for a turn.
+// peer gets the oldest tick first. Each tick carries the time at which that tick was due.
+// Afterwards s.nextTick is the first due time > now, and the awake peers are queued for a turn.
 //
 // After a long pause the peers get only the last maxTicks ticks. Every lease and every timeout ends
 // within maxTicks ticks.

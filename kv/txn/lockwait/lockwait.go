@@ -150,9 +150,9 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 
 // Remove removes the request with this id from the queue. An unknown id changes nothing.
 //
-// If Released chose this request and the key is still reserved for it, choose the next request for
-// the key, as Released does. Return what Released would return. Without this step, nothing would
-// wake the remaining requests.
+// It is possible that Released chose the removed request, and that the key is still reserved for
+// that request. In that case choose the next request for the key in the same way as Released, and
+// return what Released would return. Without this step, nothing would wake the remaining requests.
 //
 // In all other cases ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {

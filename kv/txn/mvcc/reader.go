@@ -159,9 +159,11 @@ const (
 //   - Unknown otherwise. Outcome looks only at write records, so the transaction can still have a
 //     lock on key.
 //
-// Most transactions end soon after they begin, but a client can ask much later. So the iterator
-// must visit only the records between startTS and the transaction's own record. It must not step
-// through older or newer records.
+// Most transactions end soon after they begin, so the transaction's own record is usually close to
+// startTS. But a client can ask much later, when key has many newer records. So when Outcome
+// searches with an iterator, it must visit only the records from startTS up to the transaction's
+// own record. Outcome must not step through records that are older than startTS, or newer than the
+// transaction's own record.
 //
 // Outcome returns engine.ErrCorrupt for a record that doesn't decode, and any error of the
 // snapshot.
