@@ -14,6 +14,9 @@ func (s *Server) checkRoom(req any) error {
 	if s.checkPut == nil || !storesValues(req) {
 		return nil
 	}
+	if contextOf(req).GetDiskFullOpt() != kvrpcpb.DiskFullOpt_NotAllowedOnFull { // TiDB's DROP must record its job
+		return nil
+	}
 	return s.checkPut(contextOf(req).GetRegionId(), int(sizeOf(req)))
 }
 

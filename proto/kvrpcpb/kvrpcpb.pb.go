@@ -42,6 +42,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What a request may do on a full disk.
+type DiskFullOpt int32
+
+const (
+	// Inside its reserve, a store refuses new values.
+	DiskFullOpt_NotAllowedOnFull DiskFullOpt = 0
+	// The request may use the reserve. TiDB sets this for statements that free space, such as DROP TABLE.
+	DiskFullOpt_AllowedOnAlmostFull DiskFullOpt = 1
+	// The same here.
+	DiskFullOpt_AllowedOnAlreadyFull DiskFullOpt = 2
+)
+
+// Enum value maps for DiskFullOpt.
+var (
+	DiskFullOpt_name = map[int32]string{
+		0: "NotAllowedOnFull",
+		1: "AllowedOnAlmostFull",
+		2: "AllowedOnAlreadyFull",
+	}
+	DiskFullOpt_value = map[string]int32{
+		"NotAllowedOnFull":     0,
+		"AllowedOnAlmostFull":  1,
+		"AllowedOnAlreadyFull": 2,
+	}
+)
+
+func (x DiskFullOpt) Enum() *DiskFullOpt {
+	p := new(DiskFullOpt)
+	*p = x
+	return p
+}
+
+func (x DiskFullOpt) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DiskFullOpt) Descriptor() protoreflect.EnumDescriptor {
+	return file_kvrpcpb_proto_enumTypes[0].Descriptor()
+}
+
+func (DiskFullOpt) Type() protoreflect.EnumType {
+	return &file_kvrpcpb_proto_enumTypes[0]
+}
+
+func (x DiskFullOpt) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DiskFullOpt.Descriptor instead.
+func (DiskFullOpt) EnumDescriptor() ([]byte, []int) {
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{0}
+}
+
 // What a read sees.
 type IsolationLevel int32
 
@@ -79,11 +132,11 @@ func (x IsolationLevel) String() string {
 }
 
 func (IsolationLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[0].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[1].Descriptor()
 }
 
 func (IsolationLevel) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[0]
+	return &file_kvrpcpb_proto_enumTypes[1]
 }
 
 func (x IsolationLevel) Number() protoreflect.EnumNumber {
@@ -92,7 +145,7 @@ func (x IsolationLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use IsolationLevel.Descriptor instead.
 func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{0}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{1}
 }
 
 // How keys are laid out.
@@ -132,11 +185,11 @@ func (x APIVersion) String() string {
 }
 
 func (APIVersion) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[1].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[2].Descriptor()
 }
 
 func (APIVersion) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[1]
+	return &file_kvrpcpb_proto_enumTypes[2]
 }
 
 func (x APIVersion) Number() protoreflect.EnumNumber {
@@ -145,7 +198,7 @@ func (x APIVersion) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use APIVersion.Descriptor instead.
 func (APIVersion) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{1}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{2}
 }
 
 // How a checksum over many pairs is computed.
@@ -178,11 +231,11 @@ func (x ChecksumAlgorithm) String() string {
 }
 
 func (ChecksumAlgorithm) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[2].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[3].Descriptor()
 }
 
 func (ChecksumAlgorithm) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[2]
+	return &file_kvrpcpb_proto_enumTypes[3]
 }
 
 func (x ChecksumAlgorithm) Number() protoreflect.EnumNumber {
@@ -191,7 +244,7 @@ func (x ChecksumAlgorithm) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChecksumAlgorithm.Descriptor instead.
 func (ChecksumAlgorithm) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{2}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{3}
 }
 
 // What a transaction does to a key; also the kind of a lock and of a write record.
@@ -256,11 +309,11 @@ func (x Op) String() string {
 }
 
 func (Op) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[3].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[4].Descriptor()
 }
 
 func (Op) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[3]
+	return &file_kvrpcpb_proto_enumTypes[4]
 }
 
 func (x Op) Number() protoreflect.EnumNumber {
@@ -269,7 +322,7 @@ func (x Op) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op.Descriptor instead.
 func (Op) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{3}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{4}
 }
 
 // A client's claim about whether a key exists. A failed assertion indicates a bug, not a conflict.
@@ -309,11 +362,11 @@ func (x Assertion) String() string {
 }
 
 func (Assertion) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[4].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[5].Descriptor()
 }
 
 func (Assertion) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[4]
+	return &file_kvrpcpb_proto_enumTypes[5]
 }
 
 func (x Assertion) Number() protoreflect.EnumNumber {
@@ -322,7 +375,7 @@ func (x Assertion) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Assertion.Descriptor instead.
 func (Assertion) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{4}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{5}
 }
 
 // How strictly to check assertions.
@@ -362,11 +415,11 @@ func (x AssertionLevel) String() string {
 }
 
 func (AssertionLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[5].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[6].Descriptor()
 }
 
 func (AssertionLevel) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[5]
+	return &file_kvrpcpb_proto_enumTypes[6]
 }
 
 func (x AssertionLevel) Number() protoreflect.EnumNumber {
@@ -375,7 +428,7 @@ func (x AssertionLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AssertionLevel.Descriptor instead.
 func (AssertionLevel) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{5}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{6}
 }
 
 // What a waiting request does when the lock is released.
@@ -411,11 +464,11 @@ func (x PessimisticLockWakeUpMode) String() string {
 }
 
 func (PessimisticLockWakeUpMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[6].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[7].Descriptor()
 }
 
 func (PessimisticLockWakeUpMode) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[6]
+	return &file_kvrpcpb_proto_enumTypes[7]
 }
 
 func (x PessimisticLockWakeUpMode) Number() protoreflect.EnumNumber {
@@ -424,7 +477,7 @@ func (x PessimisticLockWakeUpMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PessimisticLockWakeUpMode.Descriptor instead.
 func (PessimisticLockWakeUpMode) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{6}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{7}
 }
 
 // The result for one key.
@@ -464,11 +517,11 @@ func (x PessimisticLockKeyResultType) String() string {
 }
 
 func (PessimisticLockKeyResultType) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[7].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[8].Descriptor()
 }
 
 func (PessimisticLockKeyResultType) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[7]
+	return &file_kvrpcpb_proto_enumTypes[8]
 }
 
 func (x PessimisticLockKeyResultType) Number() protoreflect.EnumNumber {
@@ -477,7 +530,7 @@ func (x PessimisticLockKeyResultType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PessimisticLockKeyResultType.Descriptor instead.
 func (PessimisticLockKeyResultType) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{7}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{8}
 }
 
 // What CheckTxnStatus did.
@@ -529,11 +582,11 @@ func (x Action) String() string {
 }
 
 func (Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[8].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[9].Descriptor()
 }
 
 func (Action) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[8]
+	return &file_kvrpcpb_proto_enumTypes[9]
 }
 
 func (x Action) Number() protoreflect.EnumNumber {
@@ -542,7 +595,7 @@ func (x Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Action.Descriptor instead.
 func (Action) EnumDescriptor() ([]byte, []int) {
-	return file_kvrpcpb_proto_rawDescGZIP(), []int{8}
+	return file_kvrpcpb_proto_rawDescGZIP(), []int{9}
 }
 
 // What prewrite checks at a key of a pessimistic transaction.
@@ -582,11 +635,11 @@ func (x PrewriteRequest_PessimisticAction) String() string {
 }
 
 func (PrewriteRequest_PessimisticAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[9].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[10].Descriptor()
 }
 
 func (PrewriteRequest_PessimisticAction) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[9]
+	return &file_kvrpcpb_proto_enumTypes[10]
 }
 
 func (x PrewriteRequest_PessimisticAction) Number() protoreflect.EnumNumber {
@@ -648,11 +701,11 @@ func (x WriteConflict_Reason) String() string {
 }
 
 func (WriteConflict_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_kvrpcpb_proto_enumTypes[10].Descriptor()
+	return file_kvrpcpb_proto_enumTypes[11].Descriptor()
 }
 
 func (WriteConflict_Reason) Type() protoreflect.EnumType {
-	return &file_kvrpcpb_proto_enumTypes[10]
+	return &file_kvrpcpb_proto_enumTypes[11]
 }
 
 func (x WriteConflict_Reason) Number() protoreflect.EnumNumber {
@@ -690,6 +743,8 @@ type Context struct {
 	StaleRead bool `protobuf:"varint,17,opt,name=stale_read,json=staleRead,proto3" json:"stale_read,omitempty"`
 	// Any bytes. They come back in reports about the request's wait for a lock; TiDB finds the SQL statement by them.
 	ResourceGroupTag []byte `protobuf:"bytes,18,opt,name=resource_group_tag,json=resourceGroupTag,proto3" json:"resource_group_tag,omitempty"`
+	// Whether the request may store values on a disk that is nearly full.
+	DiskFullOpt DiskFullOpt `protobuf:"varint,19,opt,name=disk_full_opt,json=diskFullOpt,proto3,enum=kvrpcpb.DiskFullOpt" json:"disk_full_opt,omitempty"`
 	// The client sent this request before, and it may already have been executed. The server must not report the writes of the
 	// earlier attempt as a conflict.
 	IsRetryRequest bool `protobuf:"varint,20,opt,name=is_retry_request,json=isRetryRequest,proto3" json:"is_retry_request,omitempty"`
@@ -804,6 +859,13 @@ func (x *Context) GetResourceGroupTag() []byte {
 		return x.ResourceGroupTag
 	}
 	return nil
+}
+
+func (x *Context) GetDiskFullOpt() DiskFullOpt {
+	if x != nil {
+		return x.DiskFullOpt
+	}
+	return DiskFullOpt_NotAllowedOnFull
 }
 
 func (x *Context) GetIsRetryRequest() bool {
@@ -7473,7 +7535,7 @@ var File_kvrpcpb_proto protoreflect.FileDescriptor
 
 const file_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
-	"\rkvrpcpb.proto\x12\akvrpcpb\x1a\x0edeadlock.proto\x1a\rerrorpb.proto\x1a\fmetapb.proto\"\xdd\x05\n" +
+	"\rkvrpcpb.proto\x12\akvrpcpb\x1a\x0edeadlock.proto\x1a\rerrorpb.proto\x1a\fmetapb.proto\"\x91\x06\n" +
 	"\aContext\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x126\n" +
 	"\fregion_epoch\x18\x02 \x01(\v2\x13.metapb.RegionEpochR\vregionEpoch\x12 \n" +
@@ -7485,7 +7547,8 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\x19max_execution_duration_ms\x18\x0e \x01(\x04R\x16maxExecutionDurationMs\x12\x1d\n" +
 	"\n" +
 	"stale_read\x18\x11 \x01(\bR\tstaleRead\x12,\n" +
-	"\x12resource_group_tag\x18\x12 \x01(\fR\x10resourceGroupTag\x12(\n" +
+	"\x12resource_group_tag\x18\x12 \x01(\fR\x10resourceGroupTag\x128\n" +
+	"\rdisk_full_opt\x18\x13 \x01(\x0e2\x14.kvrpcpb.DiskFullOptR\vdiskFullOpt\x12(\n" +
 	"\x10is_retry_request\x18\x14 \x01(\bR\x0eisRetryRequest\x124\n" +
 	"\vapi_version\x18\x15 \x01(\x0e2\x13.kvrpcpb.APIVersionR\n" +
 	"apiVersion\x12'\n" +
@@ -7494,7 +7557,7 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18# \x01(\x04R\tclusterIdJ\x04\b\x06\x10\aJ\x04\b\b\x10\tJ\x04\b\t\x10\n" +
 	"J\x04\b\n" +
-	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14J\x04\b\x17\x10\x18J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1c\x10\x1dJ\x04\b \x10!J\x04\b!\x10\"J\x04\b\"\x10#J\x04\b\x04\x10\x05J\x04\b\x1a\x10\x1b\"@\n" +
+	"\x10\vJ\x04\b\v\x10\fJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x17\x10\x18J\x04\b\x19\x10\x1aJ\x04\b\x1b\x10\x1cJ\x04\b\x1c\x10\x1dJ\x04\b \x10!J\x04\b!\x10\"J\x04\b\"\x10#J\x04\b\x04\x10\x05J\x04\b\x1a\x10\x1b\"@\n" +
 	"\bKeyRange\x12\x1b\n" +
 	"\tstart_key\x18\x01 \x01(\fR\bstartKey\x12\x17\n" +
 	"\aend_key\x18\x02 \x01(\fR\x06endKey\"v\n" +
@@ -7984,7 +8047,11 @@ const file_kvrpcpb_proto_rawDesc = "" +
 	"\bstore_id\x18\x01 \x01(\x04R\astoreId\x12&\n" +
 	"\x0ffeedback_seq_no\x18\x02 \x01(\x04R\rfeedbackSeqNo\x12\x1d\n" +
 	"\n" +
-	"slow_score\x18\x03 \x01(\x05R\tslowScore*/\n" +
+	"slow_score\x18\x03 \x01(\x05R\tslowScore*V\n" +
+	"\vDiskFullOpt\x12\x14\n" +
+	"\x10NotAllowedOnFull\x10\x00\x12\x17\n" +
+	"\x13AllowedOnAlmostFull\x10\x01\x12\x18\n" +
+	"\x14AllowedOnAlreadyFull\x10\x02*/\n" +
 	"\x0eIsolationLevel\x12\x06\n" +
 	"\x02SI\x10\x00\x12\x06\n" +
 	"\x02RC\x10\x01\x12\r\n" +
@@ -8044,264 +8111,266 @@ func file_kvrpcpb_proto_rawDescGZIP() []byte {
 	return file_kvrpcpb_proto_rawDescData
 }
 
-var file_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 11)
+var file_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 12)
 var file_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_kvrpcpb_proto_goTypes = []any{
-	(IsolationLevel)(0),                           // 0: kvrpcpb.IsolationLevel
-	(APIVersion)(0),                               // 1: kvrpcpb.APIVersion
-	(ChecksumAlgorithm)(0),                        // 2: kvrpcpb.ChecksumAlgorithm
-	(Op)(0),                                       // 3: kvrpcpb.Op
-	(Assertion)(0),                                // 4: kvrpcpb.Assertion
-	(AssertionLevel)(0),                           // 5: kvrpcpb.AssertionLevel
-	(PessimisticLockWakeUpMode)(0),                // 6: kvrpcpb.PessimisticLockWakeUpMode
-	(PessimisticLockKeyResultType)(0),             // 7: kvrpcpb.PessimisticLockKeyResultType
-	(Action)(0),                                   // 8: kvrpcpb.Action
-	(PrewriteRequest_PessimisticAction)(0),        // 9: kvrpcpb.PrewriteRequest.PessimisticAction
-	(WriteConflict_Reason)(0),                     // 10: kvrpcpb.WriteConflict.Reason
-	(*Context)(nil),                               // 11: kvrpcpb.Context
-	(*KeyRange)(nil),                              // 12: kvrpcpb.KeyRange
-	(*KvPair)(nil),                                // 13: kvrpcpb.KvPair
-	(*RawGetRequest)(nil),                         // 14: kvrpcpb.RawGetRequest
-	(*RawGetResponse)(nil),                        // 15: kvrpcpb.RawGetResponse
-	(*RawBatchGetRequest)(nil),                    // 16: kvrpcpb.RawBatchGetRequest
-	(*RawBatchGetResponse)(nil),                   // 17: kvrpcpb.RawBatchGetResponse
-	(*RawPutRequest)(nil),                         // 18: kvrpcpb.RawPutRequest
-	(*RawPutResponse)(nil),                        // 19: kvrpcpb.RawPutResponse
-	(*RawBatchPutRequest)(nil),                    // 20: kvrpcpb.RawBatchPutRequest
-	(*RawBatchPutResponse)(nil),                   // 21: kvrpcpb.RawBatchPutResponse
-	(*RawDeleteRequest)(nil),                      // 22: kvrpcpb.RawDeleteRequest
-	(*RawDeleteResponse)(nil),                     // 23: kvrpcpb.RawDeleteResponse
-	(*RawBatchDeleteRequest)(nil),                 // 24: kvrpcpb.RawBatchDeleteRequest
-	(*RawBatchDeleteResponse)(nil),                // 25: kvrpcpb.RawBatchDeleteResponse
-	(*RawScanRequest)(nil),                        // 26: kvrpcpb.RawScanRequest
-	(*RawScanResponse)(nil),                       // 27: kvrpcpb.RawScanResponse
-	(*RawBatchScanRequest)(nil),                   // 28: kvrpcpb.RawBatchScanRequest
-	(*RawBatchScanResponse)(nil),                  // 29: kvrpcpb.RawBatchScanResponse
-	(*RawDeleteRangeRequest)(nil),                 // 30: kvrpcpb.RawDeleteRangeRequest
-	(*RawDeleteRangeResponse)(nil),                // 31: kvrpcpb.RawDeleteRangeResponse
-	(*RawGetKeyTTLRequest)(nil),                   // 32: kvrpcpb.RawGetKeyTTLRequest
-	(*RawGetKeyTTLResponse)(nil),                  // 33: kvrpcpb.RawGetKeyTTLResponse
-	(*RawCASRequest)(nil),                         // 34: kvrpcpb.RawCASRequest
-	(*RawCASResponse)(nil),                        // 35: kvrpcpb.RawCASResponse
-	(*RawChecksumRequest)(nil),                    // 36: kvrpcpb.RawChecksumRequest
-	(*RawChecksumResponse)(nil),                   // 37: kvrpcpb.RawChecksumResponse
-	(*GetRequest)(nil),                            // 38: kvrpcpb.GetRequest
-	(*GetResponse)(nil),                           // 39: kvrpcpb.GetResponse
-	(*BatchGetRequest)(nil),                       // 40: kvrpcpb.BatchGetRequest
-	(*BatchGetResponse)(nil),                      // 41: kvrpcpb.BatchGetResponse
-	(*ScanRequest)(nil),                           // 42: kvrpcpb.ScanRequest
-	(*ScanResponse)(nil),                          // 43: kvrpcpb.ScanResponse
-	(*Mutation)(nil),                              // 44: kvrpcpb.Mutation
-	(*PrewriteRequest)(nil),                       // 45: kvrpcpb.PrewriteRequest
-	(*PrewriteResponse)(nil),                      // 46: kvrpcpb.PrewriteResponse
-	(*CommitRequest)(nil),                         // 47: kvrpcpb.CommitRequest
-	(*CommitResponse)(nil),                        // 48: kvrpcpb.CommitResponse
-	(*BatchRollbackRequest)(nil),                  // 49: kvrpcpb.BatchRollbackRequest
-	(*BatchRollbackResponse)(nil),                 // 50: kvrpcpb.BatchRollbackResponse
-	(*CleanupRequest)(nil),                        // 51: kvrpcpb.CleanupRequest
-	(*CleanupResponse)(nil),                       // 52: kvrpcpb.CleanupResponse
-	(*PessimisticLockRequest)(nil),                // 53: kvrpcpb.PessimisticLockRequest
-	(*PessimisticLockKeyResult)(nil),              // 54: kvrpcpb.PessimisticLockKeyResult
-	(*PessimisticLockResponse)(nil),               // 55: kvrpcpb.PessimisticLockResponse
-	(*PessimisticRollbackRequest)(nil),            // 56: kvrpcpb.PessimisticRollbackRequest
-	(*PessimisticRollbackResponse)(nil),           // 57: kvrpcpb.PessimisticRollbackResponse
-	(*TxnHeartBeatRequest)(nil),                   // 58: kvrpcpb.TxnHeartBeatRequest
-	(*TxnHeartBeatResponse)(nil),                  // 59: kvrpcpb.TxnHeartBeatResponse
-	(*CheckTxnStatusRequest)(nil),                 // 60: kvrpcpb.CheckTxnStatusRequest
-	(*CheckTxnStatusResponse)(nil),                // 61: kvrpcpb.CheckTxnStatusResponse
-	(*CheckSecondaryLocksRequest)(nil),            // 62: kvrpcpb.CheckSecondaryLocksRequest
-	(*CheckSecondaryLocksResponse)(nil),           // 63: kvrpcpb.CheckSecondaryLocksResponse
-	(*ResolveLockRequest)(nil),                    // 64: kvrpcpb.ResolveLockRequest
-	(*TxnInfo)(nil),                               // 65: kvrpcpb.TxnInfo
-	(*ResolveLockResponse)(nil),                   // 66: kvrpcpb.ResolveLockResponse
-	(*ScanLockRequest)(nil),                       // 67: kvrpcpb.ScanLockRequest
-	(*ScanLockResponse)(nil),                      // 68: kvrpcpb.ScanLockResponse
-	(*LockInfo)(nil),                              // 69: kvrpcpb.LockInfo
-	(*KeyError)(nil),                              // 70: kvrpcpb.KeyError
-	(*WriteConflict)(nil),                         // 71: kvrpcpb.WriteConflict
-	(*AlreadyExist)(nil),                          // 72: kvrpcpb.AlreadyExist
-	(*Deadlock)(nil),                              // 73: kvrpcpb.Deadlock
-	(*CommitTsExpired)(nil),                       // 74: kvrpcpb.CommitTsExpired
-	(*TxnNotFound)(nil),                           // 75: kvrpcpb.TxnNotFound
-	(*CommitTsTooLarge)(nil),                      // 76: kvrpcpb.CommitTsTooLarge
-	(*AssertionFailed)(nil),                       // 77: kvrpcpb.AssertionFailed
-	(*PrimaryMismatch)(nil),                       // 78: kvrpcpb.PrimaryMismatch
-	(*GCRequest)(nil),                             // 79: kvrpcpb.GCRequest
-	(*GCResponse)(nil),                            // 80: kvrpcpb.GCResponse
-	(*DeleteRangeRequest)(nil),                    // 81: kvrpcpb.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),                   // 82: kvrpcpb.DeleteRangeResponse
-	(*UnsafeDestroyRangeRequest)(nil),             // 83: kvrpcpb.UnsafeDestroyRangeRequest
-	(*UnsafeDestroyRangeResponse)(nil),            // 84: kvrpcpb.UnsafeDestroyRangeResponse
-	(*StoreSafeTSRequest)(nil),                    // 85: kvrpcpb.StoreSafeTSRequest
-	(*StoreSafeTSResponse)(nil),                   // 86: kvrpcpb.StoreSafeTSResponse
-	(*SplitRegionRequest)(nil),                    // 87: kvrpcpb.SplitRegionRequest
-	(*SplitRegionResponse)(nil),                   // 88: kvrpcpb.SplitRegionResponse
-	(*MvccGetByKeyRequest)(nil),                   // 89: kvrpcpb.MvccGetByKeyRequest
-	(*MvccGetByKeyResponse)(nil),                  // 90: kvrpcpb.MvccGetByKeyResponse
-	(*MvccGetByStartTsRequest)(nil),               // 91: kvrpcpb.MvccGetByStartTsRequest
-	(*MvccGetByStartTsResponse)(nil),              // 92: kvrpcpb.MvccGetByStartTsResponse
-	(*MvccInfo)(nil),                              // 93: kvrpcpb.MvccInfo
-	(*MvccLock)(nil),                              // 94: kvrpcpb.MvccLock
-	(*MvccWrite)(nil),                             // 95: kvrpcpb.MvccWrite
-	(*MvccValue)(nil),                             // 96: kvrpcpb.MvccValue
-	(*GetLockWaitInfoRequest)(nil),                // 97: kvrpcpb.GetLockWaitInfoRequest
-	(*GetLockWaitInfoResponse)(nil),               // 98: kvrpcpb.GetLockWaitInfoResponse
-	(*GetHealthFeedbackRequest)(nil),              // 99: kvrpcpb.GetHealthFeedbackRequest
-	(*GetHealthFeedbackResponse)(nil),             // 100: kvrpcpb.GetHealthFeedbackResponse
-	(*HealthFeedback)(nil),                        // 101: kvrpcpb.HealthFeedback
-	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 102: kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	(*metapb.RegionEpoch)(nil),                    // 103: metapb.RegionEpoch
-	(*metapb.Peer)(nil),                           // 104: metapb.Peer
-	(*errorpb.Error)(nil),                         // 105: errorpb.Error
-	(*deadlock.WaitForEntry)(nil),                 // 106: deadlock.WaitForEntry
-	(*metapb.Region)(nil),                         // 107: metapb.Region
+	(DiskFullOpt)(0),                              // 0: kvrpcpb.DiskFullOpt
+	(IsolationLevel)(0),                           // 1: kvrpcpb.IsolationLevel
+	(APIVersion)(0),                               // 2: kvrpcpb.APIVersion
+	(ChecksumAlgorithm)(0),                        // 3: kvrpcpb.ChecksumAlgorithm
+	(Op)(0),                                       // 4: kvrpcpb.Op
+	(Assertion)(0),                                // 5: kvrpcpb.Assertion
+	(AssertionLevel)(0),                           // 6: kvrpcpb.AssertionLevel
+	(PessimisticLockWakeUpMode)(0),                // 7: kvrpcpb.PessimisticLockWakeUpMode
+	(PessimisticLockKeyResultType)(0),             // 8: kvrpcpb.PessimisticLockKeyResultType
+	(Action)(0),                                   // 9: kvrpcpb.Action
+	(PrewriteRequest_PessimisticAction)(0),        // 10: kvrpcpb.PrewriteRequest.PessimisticAction
+	(WriteConflict_Reason)(0),                     // 11: kvrpcpb.WriteConflict.Reason
+	(*Context)(nil),                               // 12: kvrpcpb.Context
+	(*KeyRange)(nil),                              // 13: kvrpcpb.KeyRange
+	(*KvPair)(nil),                                // 14: kvrpcpb.KvPair
+	(*RawGetRequest)(nil),                         // 15: kvrpcpb.RawGetRequest
+	(*RawGetResponse)(nil),                        // 16: kvrpcpb.RawGetResponse
+	(*RawBatchGetRequest)(nil),                    // 17: kvrpcpb.RawBatchGetRequest
+	(*RawBatchGetResponse)(nil),                   // 18: kvrpcpb.RawBatchGetResponse
+	(*RawPutRequest)(nil),                         // 19: kvrpcpb.RawPutRequest
+	(*RawPutResponse)(nil),                        // 20: kvrpcpb.RawPutResponse
+	(*RawBatchPutRequest)(nil),                    // 21: kvrpcpb.RawBatchPutRequest
+	(*RawBatchPutResponse)(nil),                   // 22: kvrpcpb.RawBatchPutResponse
+	(*RawDeleteRequest)(nil),                      // 23: kvrpcpb.RawDeleteRequest
+	(*RawDeleteResponse)(nil),                     // 24: kvrpcpb.RawDeleteResponse
+	(*RawBatchDeleteRequest)(nil),                 // 25: kvrpcpb.RawBatchDeleteRequest
+	(*RawBatchDeleteResponse)(nil),                // 26: kvrpcpb.RawBatchDeleteResponse
+	(*RawScanRequest)(nil),                        // 27: kvrpcpb.RawScanRequest
+	(*RawScanResponse)(nil),                       // 28: kvrpcpb.RawScanResponse
+	(*RawBatchScanRequest)(nil),                   // 29: kvrpcpb.RawBatchScanRequest
+	(*RawBatchScanResponse)(nil),                  // 30: kvrpcpb.RawBatchScanResponse
+	(*RawDeleteRangeRequest)(nil),                 // 31: kvrpcpb.RawDeleteRangeRequest
+	(*RawDeleteRangeResponse)(nil),                // 32: kvrpcpb.RawDeleteRangeResponse
+	(*RawGetKeyTTLRequest)(nil),                   // 33: kvrpcpb.RawGetKeyTTLRequest
+	(*RawGetKeyTTLResponse)(nil),                  // 34: kvrpcpb.RawGetKeyTTLResponse
+	(*RawCASRequest)(nil),                         // 35: kvrpcpb.RawCASRequest
+	(*RawCASResponse)(nil),                        // 36: kvrpcpb.RawCASResponse
+	(*RawChecksumRequest)(nil),                    // 37: kvrpcpb.RawChecksumRequest
+	(*RawChecksumResponse)(nil),                   // 38: kvrpcpb.RawChecksumResponse
+	(*GetRequest)(nil),                            // 39: kvrpcpb.GetRequest
+	(*GetResponse)(nil),                           // 40: kvrpcpb.GetResponse
+	(*BatchGetRequest)(nil),                       // 41: kvrpcpb.BatchGetRequest
+	(*BatchGetResponse)(nil),                      // 42: kvrpcpb.BatchGetResponse
+	(*ScanRequest)(nil),                           // 43: kvrpcpb.ScanRequest
+	(*ScanResponse)(nil),                          // 44: kvrpcpb.ScanResponse
+	(*Mutation)(nil),                              // 45: kvrpcpb.Mutation
+	(*PrewriteRequest)(nil),                       // 46: kvrpcpb.PrewriteRequest
+	(*PrewriteResponse)(nil),                      // 47: kvrpcpb.PrewriteResponse
+	(*CommitRequest)(nil),                         // 48: kvrpcpb.CommitRequest
+	(*CommitResponse)(nil),                        // 49: kvrpcpb.CommitResponse
+	(*BatchRollbackRequest)(nil),                  // 50: kvrpcpb.BatchRollbackRequest
+	(*BatchRollbackResponse)(nil),                 // 51: kvrpcpb.BatchRollbackResponse
+	(*CleanupRequest)(nil),                        // 52: kvrpcpb.CleanupRequest
+	(*CleanupResponse)(nil),                       // 53: kvrpcpb.CleanupResponse
+	(*PessimisticLockRequest)(nil),                // 54: kvrpcpb.PessimisticLockRequest
+	(*PessimisticLockKeyResult)(nil),              // 55: kvrpcpb.PessimisticLockKeyResult
+	(*PessimisticLockResponse)(nil),               // 56: kvrpcpb.PessimisticLockResponse
+	(*PessimisticRollbackRequest)(nil),            // 57: kvrpcpb.PessimisticRollbackRequest
+	(*PessimisticRollbackResponse)(nil),           // 58: kvrpcpb.PessimisticRollbackResponse
+	(*TxnHeartBeatRequest)(nil),                   // 59: kvrpcpb.TxnHeartBeatRequest
+	(*TxnHeartBeatResponse)(nil),                  // 60: kvrpcpb.TxnHeartBeatResponse
+	(*CheckTxnStatusRequest)(nil),                 // 61: kvrpcpb.CheckTxnStatusRequest
+	(*CheckTxnStatusResponse)(nil),                // 62: kvrpcpb.CheckTxnStatusResponse
+	(*CheckSecondaryLocksRequest)(nil),            // 63: kvrpcpb.CheckSecondaryLocksRequest
+	(*CheckSecondaryLocksResponse)(nil),           // 64: kvrpcpb.CheckSecondaryLocksResponse
+	(*ResolveLockRequest)(nil),                    // 65: kvrpcpb.ResolveLockRequest
+	(*TxnInfo)(nil),                               // 66: kvrpcpb.TxnInfo
+	(*ResolveLockResponse)(nil),                   // 67: kvrpcpb.ResolveLockResponse
+	(*ScanLockRequest)(nil),                       // 68: kvrpcpb.ScanLockRequest
+	(*ScanLockResponse)(nil),                      // 69: kvrpcpb.ScanLockResponse
+	(*LockInfo)(nil),                              // 70: kvrpcpb.LockInfo
+	(*KeyError)(nil),                              // 71: kvrpcpb.KeyError
+	(*WriteConflict)(nil),                         // 72: kvrpcpb.WriteConflict
+	(*AlreadyExist)(nil),                          // 73: kvrpcpb.AlreadyExist
+	(*Deadlock)(nil),                              // 74: kvrpcpb.Deadlock
+	(*CommitTsExpired)(nil),                       // 75: kvrpcpb.CommitTsExpired
+	(*TxnNotFound)(nil),                           // 76: kvrpcpb.TxnNotFound
+	(*CommitTsTooLarge)(nil),                      // 77: kvrpcpb.CommitTsTooLarge
+	(*AssertionFailed)(nil),                       // 78: kvrpcpb.AssertionFailed
+	(*PrimaryMismatch)(nil),                       // 79: kvrpcpb.PrimaryMismatch
+	(*GCRequest)(nil),                             // 80: kvrpcpb.GCRequest
+	(*GCResponse)(nil),                            // 81: kvrpcpb.GCResponse
+	(*DeleteRangeRequest)(nil),                    // 82: kvrpcpb.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),                   // 83: kvrpcpb.DeleteRangeResponse
+	(*UnsafeDestroyRangeRequest)(nil),             // 84: kvrpcpb.UnsafeDestroyRangeRequest
+	(*UnsafeDestroyRangeResponse)(nil),            // 85: kvrpcpb.UnsafeDestroyRangeResponse
+	(*StoreSafeTSRequest)(nil),                    // 86: kvrpcpb.StoreSafeTSRequest
+	(*StoreSafeTSResponse)(nil),                   // 87: kvrpcpb.StoreSafeTSResponse
+	(*SplitRegionRequest)(nil),                    // 88: kvrpcpb.SplitRegionRequest
+	(*SplitRegionResponse)(nil),                   // 89: kvrpcpb.SplitRegionResponse
+	(*MvccGetByKeyRequest)(nil),                   // 90: kvrpcpb.MvccGetByKeyRequest
+	(*MvccGetByKeyResponse)(nil),                  // 91: kvrpcpb.MvccGetByKeyResponse
+	(*MvccGetByStartTsRequest)(nil),               // 92: kvrpcpb.MvccGetByStartTsRequest
+	(*MvccGetByStartTsResponse)(nil),              // 93: kvrpcpb.MvccGetByStartTsResponse
+	(*MvccInfo)(nil),                              // 94: kvrpcpb.MvccInfo
+	(*MvccLock)(nil),                              // 95: kvrpcpb.MvccLock
+	(*MvccWrite)(nil),                             // 96: kvrpcpb.MvccWrite
+	(*MvccValue)(nil),                             // 97: kvrpcpb.MvccValue
+	(*GetLockWaitInfoRequest)(nil),                // 98: kvrpcpb.GetLockWaitInfoRequest
+	(*GetLockWaitInfoResponse)(nil),               // 99: kvrpcpb.GetLockWaitInfoResponse
+	(*GetHealthFeedbackRequest)(nil),              // 100: kvrpcpb.GetHealthFeedbackRequest
+	(*GetHealthFeedbackResponse)(nil),             // 101: kvrpcpb.GetHealthFeedbackResponse
+	(*HealthFeedback)(nil),                        // 102: kvrpcpb.HealthFeedback
+	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 103: kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	(*metapb.RegionEpoch)(nil),                    // 104: metapb.RegionEpoch
+	(*metapb.Peer)(nil),                           // 105: metapb.Peer
+	(*errorpb.Error)(nil),                         // 106: errorpb.Error
+	(*deadlock.WaitForEntry)(nil),                 // 107: deadlock.WaitForEntry
+	(*metapb.Region)(nil),                         // 108: metapb.Region
 }
 var file_kvrpcpb_proto_depIdxs = []int32{
-	103, // 0: kvrpcpb.Context.region_epoch:type_name -> metapb.RegionEpoch
-	104, // 1: kvrpcpb.Context.peer:type_name -> metapb.Peer
-	0,   // 2: kvrpcpb.Context.isolation_level:type_name -> kvrpcpb.IsolationLevel
-	1,   // 3: kvrpcpb.Context.api_version:type_name -> kvrpcpb.APIVersion
-	70,  // 4: kvrpcpb.KvPair.error:type_name -> kvrpcpb.KeyError
-	11,  // 5: kvrpcpb.RawGetRequest.context:type_name -> kvrpcpb.Context
-	105, // 6: kvrpcpb.RawGetResponse.region_error:type_name -> errorpb.Error
-	11,  // 7: kvrpcpb.RawBatchGetRequest.context:type_name -> kvrpcpb.Context
-	105, // 8: kvrpcpb.RawBatchGetResponse.region_error:type_name -> errorpb.Error
-	13,  // 9: kvrpcpb.RawBatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
-	11,  // 10: kvrpcpb.RawPutRequest.context:type_name -> kvrpcpb.Context
-	105, // 11: kvrpcpb.RawPutResponse.region_error:type_name -> errorpb.Error
-	11,  // 12: kvrpcpb.RawBatchPutRequest.context:type_name -> kvrpcpb.Context
-	13,  // 13: kvrpcpb.RawBatchPutRequest.pairs:type_name -> kvrpcpb.KvPair
-	105, // 14: kvrpcpb.RawBatchPutResponse.region_error:type_name -> errorpb.Error
-	11,  // 15: kvrpcpb.RawDeleteRequest.context:type_name -> kvrpcpb.Context
-	105, // 16: kvrpcpb.RawDeleteResponse.region_error:type_name -> errorpb.Error
-	11,  // 17: kvrpcpb.RawBatchDeleteRequest.context:type_name -> kvrpcpb.Context
-	105, // 18: kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> errorpb.Error
-	11,  // 19: kvrpcpb.RawScanRequest.context:type_name -> kvrpcpb.Context
-	105, // 20: kvrpcpb.RawScanResponse.region_error:type_name -> errorpb.Error
-	13,  // 21: kvrpcpb.RawScanResponse.kvs:type_name -> kvrpcpb.KvPair
-	11,  // 22: kvrpcpb.RawBatchScanRequest.context:type_name -> kvrpcpb.Context
-	12,  // 23: kvrpcpb.RawBatchScanRequest.ranges:type_name -> kvrpcpb.KeyRange
-	105, // 24: kvrpcpb.RawBatchScanResponse.region_error:type_name -> errorpb.Error
-	13,  // 25: kvrpcpb.RawBatchScanResponse.kvs:type_name -> kvrpcpb.KvPair
-	11,  // 26: kvrpcpb.RawDeleteRangeRequest.context:type_name -> kvrpcpb.Context
-	105, // 27: kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> errorpb.Error
-	11,  // 28: kvrpcpb.RawGetKeyTTLRequest.context:type_name -> kvrpcpb.Context
-	105, // 29: kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> errorpb.Error
-	11,  // 30: kvrpcpb.RawCASRequest.context:type_name -> kvrpcpb.Context
-	105, // 31: kvrpcpb.RawCASResponse.region_error:type_name -> errorpb.Error
-	11,  // 32: kvrpcpb.RawChecksumRequest.context:type_name -> kvrpcpb.Context
-	2,   // 33: kvrpcpb.RawChecksumRequest.algorithm:type_name -> kvrpcpb.ChecksumAlgorithm
-	12,  // 34: kvrpcpb.RawChecksumRequest.ranges:type_name -> kvrpcpb.KeyRange
-	105, // 35: kvrpcpb.RawChecksumResponse.region_error:type_name -> errorpb.Error
-	11,  // 36: kvrpcpb.GetRequest.context:type_name -> kvrpcpb.Context
-	105, // 37: kvrpcpb.GetResponse.region_error:type_name -> errorpb.Error
-	70,  // 38: kvrpcpb.GetResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 39: kvrpcpb.BatchGetRequest.context:type_name -> kvrpcpb.Context
-	105, // 40: kvrpcpb.BatchGetResponse.region_error:type_name -> errorpb.Error
-	13,  // 41: kvrpcpb.BatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
-	70,  // 42: kvrpcpb.BatchGetResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 43: kvrpcpb.ScanRequest.context:type_name -> kvrpcpb.Context
-	105, // 44: kvrpcpb.ScanResponse.region_error:type_name -> errorpb.Error
-	13,  // 45: kvrpcpb.ScanResponse.pairs:type_name -> kvrpcpb.KvPair
-	70,  // 46: kvrpcpb.ScanResponse.error:type_name -> kvrpcpb.KeyError
-	3,   // 47: kvrpcpb.Mutation.op:type_name -> kvrpcpb.Op
-	4,   // 48: kvrpcpb.Mutation.assertion:type_name -> kvrpcpb.Assertion
-	11,  // 49: kvrpcpb.PrewriteRequest.context:type_name -> kvrpcpb.Context
-	44,  // 50: kvrpcpb.PrewriteRequest.mutations:type_name -> kvrpcpb.Mutation
-	9,   // 51: kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> kvrpcpb.PrewriteRequest.PessimisticAction
-	5,   // 52: kvrpcpb.PrewriteRequest.assertion_level:type_name -> kvrpcpb.AssertionLevel
-	102, // 53: kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	105, // 54: kvrpcpb.PrewriteResponse.region_error:type_name -> errorpb.Error
-	70,  // 55: kvrpcpb.PrewriteResponse.errors:type_name -> kvrpcpb.KeyError
-	11,  // 56: kvrpcpb.CommitRequest.context:type_name -> kvrpcpb.Context
-	105, // 57: kvrpcpb.CommitResponse.region_error:type_name -> errorpb.Error
-	70,  // 58: kvrpcpb.CommitResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 59: kvrpcpb.BatchRollbackRequest.context:type_name -> kvrpcpb.Context
-	105, // 60: kvrpcpb.BatchRollbackResponse.region_error:type_name -> errorpb.Error
-	70,  // 61: kvrpcpb.BatchRollbackResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 62: kvrpcpb.CleanupRequest.context:type_name -> kvrpcpb.Context
-	105, // 63: kvrpcpb.CleanupResponse.region_error:type_name -> errorpb.Error
-	70,  // 64: kvrpcpb.CleanupResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 65: kvrpcpb.PessimisticLockRequest.context:type_name -> kvrpcpb.Context
-	44,  // 66: kvrpcpb.PessimisticLockRequest.mutations:type_name -> kvrpcpb.Mutation
-	6,   // 67: kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> kvrpcpb.PessimisticLockWakeUpMode
-	7,   // 68: kvrpcpb.PessimisticLockKeyResult.type:type_name -> kvrpcpb.PessimisticLockKeyResultType
-	105, // 69: kvrpcpb.PessimisticLockResponse.region_error:type_name -> errorpb.Error
-	70,  // 70: kvrpcpb.PessimisticLockResponse.errors:type_name -> kvrpcpb.KeyError
-	54,  // 71: kvrpcpb.PessimisticLockResponse.results:type_name -> kvrpcpb.PessimisticLockKeyResult
-	11,  // 72: kvrpcpb.PessimisticRollbackRequest.context:type_name -> kvrpcpb.Context
-	105, // 73: kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> errorpb.Error
-	70,  // 74: kvrpcpb.PessimisticRollbackResponse.errors:type_name -> kvrpcpb.KeyError
-	11,  // 75: kvrpcpb.TxnHeartBeatRequest.context:type_name -> kvrpcpb.Context
-	105, // 76: kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> errorpb.Error
-	70,  // 77: kvrpcpb.TxnHeartBeatResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 78: kvrpcpb.CheckTxnStatusRequest.context:type_name -> kvrpcpb.Context
-	105, // 79: kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> errorpb.Error
-	70,  // 80: kvrpcpb.CheckTxnStatusResponse.error:type_name -> kvrpcpb.KeyError
-	8,   // 81: kvrpcpb.CheckTxnStatusResponse.action:type_name -> kvrpcpb.Action
-	69,  // 82: kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> kvrpcpb.LockInfo
-	11,  // 83: kvrpcpb.CheckSecondaryLocksRequest.context:type_name -> kvrpcpb.Context
-	105, // 84: kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> errorpb.Error
-	70,  // 85: kvrpcpb.CheckSecondaryLocksResponse.error:type_name -> kvrpcpb.KeyError
-	69,  // 86: kvrpcpb.CheckSecondaryLocksResponse.locks:type_name -> kvrpcpb.LockInfo
-	11,  // 87: kvrpcpb.ResolveLockRequest.context:type_name -> kvrpcpb.Context
-	65,  // 88: kvrpcpb.ResolveLockRequest.txn_infos:type_name -> kvrpcpb.TxnInfo
-	105, // 89: kvrpcpb.ResolveLockResponse.region_error:type_name -> errorpb.Error
-	70,  // 90: kvrpcpb.ResolveLockResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 91: kvrpcpb.ScanLockRequest.context:type_name -> kvrpcpb.Context
-	105, // 92: kvrpcpb.ScanLockResponse.region_error:type_name -> errorpb.Error
-	70,  // 93: kvrpcpb.ScanLockResponse.error:type_name -> kvrpcpb.KeyError
-	69,  // 94: kvrpcpb.ScanLockResponse.locks:type_name -> kvrpcpb.LockInfo
-	3,   // 95: kvrpcpb.LockInfo.lock_type:type_name -> kvrpcpb.Op
-	69,  // 96: kvrpcpb.KeyError.locked:type_name -> kvrpcpb.LockInfo
-	71,  // 97: kvrpcpb.KeyError.conflict:type_name -> kvrpcpb.WriteConflict
-	72,  // 98: kvrpcpb.KeyError.already_exist:type_name -> kvrpcpb.AlreadyExist
-	73,  // 99: kvrpcpb.KeyError.deadlock:type_name -> kvrpcpb.Deadlock
-	74,  // 100: kvrpcpb.KeyError.commit_ts_expired:type_name -> kvrpcpb.CommitTsExpired
-	75,  // 101: kvrpcpb.KeyError.txn_not_found:type_name -> kvrpcpb.TxnNotFound
-	76,  // 102: kvrpcpb.KeyError.commit_ts_too_large:type_name -> kvrpcpb.CommitTsTooLarge
-	77,  // 103: kvrpcpb.KeyError.assertion_failed:type_name -> kvrpcpb.AssertionFailed
-	78,  // 104: kvrpcpb.KeyError.primary_mismatch:type_name -> kvrpcpb.PrimaryMismatch
-	10,  // 105: kvrpcpb.WriteConflict.reason:type_name -> kvrpcpb.WriteConflict.Reason
-	106, // 106: kvrpcpb.Deadlock.wait_chain:type_name -> deadlock.WaitForEntry
-	4,   // 107: kvrpcpb.AssertionFailed.assertion:type_name -> kvrpcpb.Assertion
-	69,  // 108: kvrpcpb.PrimaryMismatch.lock_info:type_name -> kvrpcpb.LockInfo
-	11,  // 109: kvrpcpb.GCRequest.context:type_name -> kvrpcpb.Context
-	105, // 110: kvrpcpb.GCResponse.region_error:type_name -> errorpb.Error
-	70,  // 111: kvrpcpb.GCResponse.error:type_name -> kvrpcpb.KeyError
-	11,  // 112: kvrpcpb.DeleteRangeRequest.context:type_name -> kvrpcpb.Context
-	105, // 113: kvrpcpb.DeleteRangeResponse.region_error:type_name -> errorpb.Error
-	11,  // 114: kvrpcpb.UnsafeDestroyRangeRequest.context:type_name -> kvrpcpb.Context
-	105, // 115: kvrpcpb.UnsafeDestroyRangeResponse.region_error:type_name -> errorpb.Error
-	12,  // 116: kvrpcpb.StoreSafeTSRequest.key_range:type_name -> kvrpcpb.KeyRange
-	11,  // 117: kvrpcpb.SplitRegionRequest.context:type_name -> kvrpcpb.Context
-	105, // 118: kvrpcpb.SplitRegionResponse.region_error:type_name -> errorpb.Error
-	107, // 119: kvrpcpb.SplitRegionResponse.left:type_name -> metapb.Region
-	107, // 120: kvrpcpb.SplitRegionResponse.right:type_name -> metapb.Region
-	107, // 121: kvrpcpb.SplitRegionResponse.regions:type_name -> metapb.Region
-	70,  // 122: kvrpcpb.SplitRegionResponse.errors:type_name -> kvrpcpb.KeyError
-	11,  // 123: kvrpcpb.MvccGetByKeyRequest.context:type_name -> kvrpcpb.Context
-	105, // 124: kvrpcpb.MvccGetByKeyResponse.region_error:type_name -> errorpb.Error
-	93,  // 125: kvrpcpb.MvccGetByKeyResponse.info:type_name -> kvrpcpb.MvccInfo
-	11,  // 126: kvrpcpb.MvccGetByStartTsRequest.context:type_name -> kvrpcpb.Context
-	105, // 127: kvrpcpb.MvccGetByStartTsResponse.region_error:type_name -> errorpb.Error
-	93,  // 128: kvrpcpb.MvccGetByStartTsResponse.info:type_name -> kvrpcpb.MvccInfo
-	94,  // 129: kvrpcpb.MvccInfo.lock:type_name -> kvrpcpb.MvccLock
-	95,  // 130: kvrpcpb.MvccInfo.writes:type_name -> kvrpcpb.MvccWrite
-	96,  // 131: kvrpcpb.MvccInfo.values:type_name -> kvrpcpb.MvccValue
-	3,   // 132: kvrpcpb.MvccLock.type:type_name -> kvrpcpb.Op
-	3,   // 133: kvrpcpb.MvccWrite.type:type_name -> kvrpcpb.Op
-	11,  // 134: kvrpcpb.GetLockWaitInfoRequest.context:type_name -> kvrpcpb.Context
-	105, // 135: kvrpcpb.GetLockWaitInfoResponse.region_error:type_name -> errorpb.Error
-	106, // 136: kvrpcpb.GetLockWaitInfoResponse.entries:type_name -> deadlock.WaitForEntry
-	11,  // 137: kvrpcpb.GetHealthFeedbackRequest.context:type_name -> kvrpcpb.Context
-	105, // 138: kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> errorpb.Error
-	101, // 139: kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> kvrpcpb.HealthFeedback
-	140, // [140:140] is the sub-list for method output_type
-	140, // [140:140] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	104, // 0: kvrpcpb.Context.region_epoch:type_name -> metapb.RegionEpoch
+	105, // 1: kvrpcpb.Context.peer:type_name -> metapb.Peer
+	1,   // 2: kvrpcpb.Context.isolation_level:type_name -> kvrpcpb.IsolationLevel
+	0,   // 3: kvrpcpb.Context.disk_full_opt:type_name -> kvrpcpb.DiskFullOpt
+	2,   // 4: kvrpcpb.Context.api_version:type_name -> kvrpcpb.APIVersion
+	71,  // 5: kvrpcpb.KvPair.error:type_name -> kvrpcpb.KeyError
+	12,  // 6: kvrpcpb.RawGetRequest.context:type_name -> kvrpcpb.Context
+	106, // 7: kvrpcpb.RawGetResponse.region_error:type_name -> errorpb.Error
+	12,  // 8: kvrpcpb.RawBatchGetRequest.context:type_name -> kvrpcpb.Context
+	106, // 9: kvrpcpb.RawBatchGetResponse.region_error:type_name -> errorpb.Error
+	14,  // 10: kvrpcpb.RawBatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
+	12,  // 11: kvrpcpb.RawPutRequest.context:type_name -> kvrpcpb.Context
+	106, // 12: kvrpcpb.RawPutResponse.region_error:type_name -> errorpb.Error
+	12,  // 13: kvrpcpb.RawBatchPutRequest.context:type_name -> kvrpcpb.Context
+	14,  // 14: kvrpcpb.RawBatchPutRequest.pairs:type_name -> kvrpcpb.KvPair
+	106, // 15: kvrpcpb.RawBatchPutResponse.region_error:type_name -> errorpb.Error
+	12,  // 16: kvrpcpb.RawDeleteRequest.context:type_name -> kvrpcpb.Context
+	106, // 17: kvrpcpb.RawDeleteResponse.region_error:type_name -> errorpb.Error
+	12,  // 18: kvrpcpb.RawBatchDeleteRequest.context:type_name -> kvrpcpb.Context
+	106, // 19: kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> errorpb.Error
+	12,  // 20: kvrpcpb.RawScanRequest.context:type_name -> kvrpcpb.Context
+	106, // 21: kvrpcpb.RawScanResponse.region_error:type_name -> errorpb.Error
+	14,  // 22: kvrpcpb.RawScanResponse.kvs:type_name -> kvrpcpb.KvPair
+	12,  // 23: kvrpcpb.RawBatchScanRequest.context:type_name -> kvrpcpb.Context
+	13,  // 24: kvrpcpb.RawBatchScanRequest.ranges:type_name -> kvrpcpb.KeyRange
+	106, // 25: kvrpcpb.RawBatchScanResponse.region_error:type_name -> errorpb.Error
+	14,  // 26: kvrpcpb.RawBatchScanResponse.kvs:type_name -> kvrpcpb.KvPair
+	12,  // 27: kvrpcpb.RawDeleteRangeRequest.context:type_name -> kvrpcpb.Context
+	106, // 28: kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> errorpb.Error
+	12,  // 29: kvrpcpb.RawGetKeyTTLRequest.context:type_name -> kvrpcpb.Context
+	106, // 30: kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> errorpb.Error
+	12,  // 31: kvrpcpb.RawCASRequest.context:type_name -> kvrpcpb.Context
+	106, // 32: kvrpcpb.RawCASResponse.region_error:type_name -> errorpb.Error
+	12,  // 33: kvrpcpb.RawChecksumRequest.context:type_name -> kvrpcpb.Context
+	3,   // 34: kvrpcpb.RawChecksumRequest.algorithm:type_name -> kvrpcpb.ChecksumAlgorithm
+	13,  // 35: kvrpcpb.RawChecksumRequest.ranges:type_name -> kvrpcpb.KeyRange
+	106, // 36: kvrpcpb.RawChecksumResponse.region_error:type_name -> errorpb.Error
+	12,  // 37: kvrpcpb.GetRequest.context:type_name -> kvrpcpb.Context
+	106, // 38: kvrpcpb.GetResponse.region_error:type_name -> errorpb.Error
+	71,  // 39: kvrpcpb.GetResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 40: kvrpcpb.BatchGetRequest.context:type_name -> kvrpcpb.Context
+	106, // 41: kvrpcpb.BatchGetResponse.region_error:type_name -> errorpb.Error
+	14,  // 42: kvrpcpb.BatchGetResponse.pairs:type_name -> kvrpcpb.KvPair
+	71,  // 43: kvrpcpb.BatchGetResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 44: kvrpcpb.ScanRequest.context:type_name -> kvrpcpb.Context
+	106, // 45: kvrpcpb.ScanResponse.region_error:type_name -> errorpb.Error
+	14,  // 46: kvrpcpb.ScanResponse.pairs:type_name -> kvrpcpb.KvPair
+	71,  // 47: kvrpcpb.ScanResponse.error:type_name -> kvrpcpb.KeyError
+	4,   // 48: kvrpcpb.Mutation.op:type_name -> kvrpcpb.Op
+	5,   // 49: kvrpcpb.Mutation.assertion:type_name -> kvrpcpb.Assertion
+	12,  // 50: kvrpcpb.PrewriteRequest.context:type_name -> kvrpcpb.Context
+	45,  // 51: kvrpcpb.PrewriteRequest.mutations:type_name -> kvrpcpb.Mutation
+	10,  // 52: kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> kvrpcpb.PrewriteRequest.PessimisticAction
+	6,   // 53: kvrpcpb.PrewriteRequest.assertion_level:type_name -> kvrpcpb.AssertionLevel
+	103, // 54: kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	106, // 55: kvrpcpb.PrewriteResponse.region_error:type_name -> errorpb.Error
+	71,  // 56: kvrpcpb.PrewriteResponse.errors:type_name -> kvrpcpb.KeyError
+	12,  // 57: kvrpcpb.CommitRequest.context:type_name -> kvrpcpb.Context
+	106, // 58: kvrpcpb.CommitResponse.region_error:type_name -> errorpb.Error
+	71,  // 59: kvrpcpb.CommitResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 60: kvrpcpb.BatchRollbackRequest.context:type_name -> kvrpcpb.Context
+	106, // 61: kvrpcpb.BatchRollbackResponse.region_error:type_name -> errorpb.Error
+	71,  // 62: kvrpcpb.BatchRollbackResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 63: kvrpcpb.CleanupRequest.context:type_name -> kvrpcpb.Context
+	106, // 64: kvrpcpb.CleanupResponse.region_error:type_name -> errorpb.Error
+	71,  // 65: kvrpcpb.CleanupResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 66: kvrpcpb.PessimisticLockRequest.context:type_name -> kvrpcpb.Context
+	45,  // 67: kvrpcpb.PessimisticLockRequest.mutations:type_name -> kvrpcpb.Mutation
+	7,   // 68: kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> kvrpcpb.PessimisticLockWakeUpMode
+	8,   // 69: kvrpcpb.PessimisticLockKeyResult.type:type_name -> kvrpcpb.PessimisticLockKeyResultType
+	106, // 70: kvrpcpb.PessimisticLockResponse.region_error:type_name -> errorpb.Error
+	71,  // 71: kvrpcpb.PessimisticLockResponse.errors:type_name -> kvrpcpb.KeyError
+	55,  // 72: kvrpcpb.PessimisticLockResponse.results:type_name -> kvrpcpb.PessimisticLockKeyResult
+	12,  // 73: kvrpcpb.PessimisticRollbackRequest.context:type_name -> kvrpcpb.Context
+	106, // 74: kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> errorpb.Error
+	71,  // 75: kvrpcpb.PessimisticRollbackResponse.errors:type_name -> kvrpcpb.KeyError
+	12,  // 76: kvrpcpb.TxnHeartBeatRequest.context:type_name -> kvrpcpb.Context
+	106, // 77: kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> errorpb.Error
+	71,  // 78: kvrpcpb.TxnHeartBeatResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 79: kvrpcpb.CheckTxnStatusRequest.context:type_name -> kvrpcpb.Context
+	106, // 80: kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> errorpb.Error
+	71,  // 81: kvrpcpb.CheckTxnStatusResponse.error:type_name -> kvrpcpb.KeyError
+	9,   // 82: kvrpcpb.CheckTxnStatusResponse.action:type_name -> kvrpcpb.Action
+	70,  // 83: kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> kvrpcpb.LockInfo
+	12,  // 84: kvrpcpb.CheckSecondaryLocksRequest.context:type_name -> kvrpcpb.Context
+	106, // 85: kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> errorpb.Error
+	71,  // 86: kvrpcpb.CheckSecondaryLocksResponse.error:type_name -> kvrpcpb.KeyError
+	70,  // 87: kvrpcpb.CheckSecondaryLocksResponse.locks:type_name -> kvrpcpb.LockInfo
+	12,  // 88: kvrpcpb.ResolveLockRequest.context:type_name -> kvrpcpb.Context
+	66,  // 89: kvrpcpb.ResolveLockRequest.txn_infos:type_name -> kvrpcpb.TxnInfo
+	106, // 90: kvrpcpb.ResolveLockResponse.region_error:type_name -> errorpb.Error
+	71,  // 91: kvrpcpb.ResolveLockResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 92: kvrpcpb.ScanLockRequest.context:type_name -> kvrpcpb.Context
+	106, // 93: kvrpcpb.ScanLockResponse.region_error:type_name -> errorpb.Error
+	71,  // 94: kvrpcpb.ScanLockResponse.error:type_name -> kvrpcpb.KeyError
+	70,  // 95: kvrpcpb.ScanLockResponse.locks:type_name -> kvrpcpb.LockInfo
+	4,   // 96: kvrpcpb.LockInfo.lock_type:type_name -> kvrpcpb.Op
+	70,  // 97: kvrpcpb.KeyError.locked:type_name -> kvrpcpb.LockInfo
+	72,  // 98: kvrpcpb.KeyError.conflict:type_name -> kvrpcpb.WriteConflict
+	73,  // 99: kvrpcpb.KeyError.already_exist:type_name -> kvrpcpb.AlreadyExist
+	74,  // 100: kvrpcpb.KeyError.deadlock:type_name -> kvrpcpb.Deadlock
+	75,  // 101: kvrpcpb.KeyError.commit_ts_expired:type_name -> kvrpcpb.CommitTsExpired
+	76,  // 102: kvrpcpb.KeyError.txn_not_found:type_name -> kvrpcpb.TxnNotFound
+	77,  // 103: kvrpcpb.KeyError.commit_ts_too_large:type_name -> kvrpcpb.CommitTsTooLarge
+	78,  // 104: kvrpcpb.KeyError.assertion_failed:type_name -> kvrpcpb.AssertionFailed
+	79,  // 105: kvrpcpb.KeyError.primary_mismatch:type_name -> kvrpcpb.PrimaryMismatch
+	11,  // 106: kvrpcpb.WriteConflict.reason:type_name -> kvrpcpb.WriteConflict.Reason
+	107, // 107: kvrpcpb.Deadlock.wait_chain:type_name -> deadlock.WaitForEntry
+	5,   // 108: kvrpcpb.AssertionFailed.assertion:type_name -> kvrpcpb.Assertion
+	70,  // 109: kvrpcpb.PrimaryMismatch.lock_info:type_name -> kvrpcpb.LockInfo
+	12,  // 110: kvrpcpb.GCRequest.context:type_name -> kvrpcpb.Context
+	106, // 111: kvrpcpb.GCResponse.region_error:type_name -> errorpb.Error
+	71,  // 112: kvrpcpb.GCResponse.error:type_name -> kvrpcpb.KeyError
+	12,  // 113: kvrpcpb.DeleteRangeRequest.context:type_name -> kvrpcpb.Context
+	106, // 114: kvrpcpb.DeleteRangeResponse.region_error:type_name -> errorpb.Error
+	12,  // 115: kvrpcpb.UnsafeDestroyRangeRequest.context:type_name -> kvrpcpb.Context
+	106, // 116: kvrpcpb.UnsafeDestroyRangeResponse.region_error:type_name -> errorpb.Error
+	13,  // 117: kvrpcpb.StoreSafeTSRequest.key_range:type_name -> kvrpcpb.KeyRange
+	12,  // 118: kvrpcpb.SplitRegionRequest.context:type_name -> kvrpcpb.Context
+	106, // 119: kvrpcpb.SplitRegionResponse.region_error:type_name -> errorpb.Error
+	108, // 120: kvrpcpb.SplitRegionResponse.left:type_name -> metapb.Region
+	108, // 121: kvrpcpb.SplitRegionResponse.right:type_name -> metapb.Region
+	108, // 122: kvrpcpb.SplitRegionResponse.regions:type_name -> metapb.Region
+	71,  // 123: kvrpcpb.SplitRegionResponse.errors:type_name -> kvrpcpb.KeyError
+	12,  // 124: kvrpcpb.MvccGetByKeyRequest.context:type_name -> kvrpcpb.Context
+	106, // 125: kvrpcpb.MvccGetByKeyResponse.region_error:type_name -> errorpb.Error
+	94,  // 126: kvrpcpb.MvccGetByKeyResponse.info:type_name -> kvrpcpb.MvccInfo
+	12,  // 127: kvrpcpb.MvccGetByStartTsRequest.context:type_name -> kvrpcpb.Context
+	106, // 128: kvrpcpb.MvccGetByStartTsResponse.region_error:type_name -> errorpb.Error
+	94,  // 129: kvrpcpb.MvccGetByStartTsResponse.info:type_name -> kvrpcpb.MvccInfo
+	95,  // 130: kvrpcpb.MvccInfo.lock:type_name -> kvrpcpb.MvccLock
+	96,  // 131: kvrpcpb.MvccInfo.writes:type_name -> kvrpcpb.MvccWrite
+	97,  // 132: kvrpcpb.MvccInfo.values:type_name -> kvrpcpb.MvccValue
+	4,   // 133: kvrpcpb.MvccLock.type:type_name -> kvrpcpb.Op
+	4,   // 134: kvrpcpb.MvccWrite.type:type_name -> kvrpcpb.Op
+	12,  // 135: kvrpcpb.GetLockWaitInfoRequest.context:type_name -> kvrpcpb.Context
+	106, // 136: kvrpcpb.GetLockWaitInfoResponse.region_error:type_name -> errorpb.Error
+	107, // 137: kvrpcpb.GetLockWaitInfoResponse.entries:type_name -> deadlock.WaitForEntry
+	12,  // 138: kvrpcpb.GetHealthFeedbackRequest.context:type_name -> kvrpcpb.Context
+	106, // 139: kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> errorpb.Error
+	102, // 140: kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> kvrpcpb.HealthFeedback
+	141, // [141:141] is the sub-list for method output_type
+	141, // [141:141] is the sub-list for method input_type
+	141, // [141:141] is the sub-list for extension type_name
+	141, // [141:141] is the sub-list for extension extendee
+	0,   // [0:141] is the sub-list for field type_name
 }
 
 func init() { file_kvrpcpb_proto_init() }
@@ -8314,7 +8383,7 @@ func file_kvrpcpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_kvrpcpb_proto_rawDesc), len(file_kvrpcpb_proto_rawDesc)),
-			NumEnums:      11,
+			NumEnums:      12,
 			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
