@@ -23,7 +23,7 @@ import (
 
 const (
 	changePause   = 50 * time.Millisecond // between two changes of regions
-	changeTimeout = 3 * time.Second       // of one change, which may need a store that has failed
+	changeTimeout = 3 * time.Second       // bounds one change, which may need a store that has failed
 )
 
 // injectFault does something to one or two stores for a while.

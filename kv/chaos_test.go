@@ -34,8 +34,8 @@ var rounds = flag.Int("rounds", 6, "number of faults in TestChaos")
 const (
 	rawClients   = 16
 	txnClients   = 2
-	chaosTimeout = client.DefaultTimeout  // of one call
-	chaosPause   = 5 * time.Millisecond   // of a client between two requests; porcupine can't check many more
+	chaosTimeout = client.DefaultTimeout  // bounds one call
+	chaosPause   = 5 * time.Millisecond   // a client's pause between two requests; porcupine can't check many more
 	chaosFault   = 300 * time.Millisecond // least duration of a fault, and of the time without faults
 )
 

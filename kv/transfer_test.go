@@ -27,7 +27,7 @@ import (
 
 const (
 	accounts = 9
-	balance  = 100 // of each account at first
+	balance  = 100 // what each account has at first
 )
 
 func account(i int) []byte { return fmt.Appendf(nil, "account%d", i) }

@@ -88,7 +88,7 @@ type gradeJob struct {
 	table           []course.Stage // the whole course
 	stages          []course.Stage // to grade
 	packs           []string       // directories of hidden packs
-	limit           time.Duration  // of the whole run; 0: none
+	limit           time.Duration  // bounds the whole run; 0: none
 	flags           runFlags
 }
 

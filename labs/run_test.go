@@ -246,7 +246,7 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 				table: stages, stages: stages, flags: f})
 		},
 	} {
-		require.NoError(t, os.WriteFile(f.gradescope, []byte(`{"score": 6}`), 0o644)) // of an earlier run
+		require.NoError(t, os.WriteFile(f.gradescope, []byte(`{"score": 6}`), 0o644)) // the result of an earlier run
 		var out bytes.Buffer
 		_, err := run(&out)
 		require.ErrorContains(t, err, "not graded: ", name)

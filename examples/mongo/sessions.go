@@ -37,7 +37,7 @@ type session struct {
 	txn       *client.Txn // nil: it has ended
 	began     time.Time
 	committed bool  // Commit was called
-	result    error // of Commit
+	result    error // the result of Commit
 }
 
 var (

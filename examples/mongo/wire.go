@@ -29,7 +29,7 @@ const (
 	headerBytes      = 16
 	maxMessageBytes  = 48_000_000
 	maxDocumentBytes = 6_000_000 // it must fit into a value of the cluster
-	maxDepth         = 100       // of a stored document, as in MongoDB; a command may have twice as much
+	maxDepth         = 100       // the nesting of a stored document, as in MongoDB; a command may have twice as much
 )
 
 var (

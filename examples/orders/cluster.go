@@ -13,7 +13,7 @@ import (
 // Cluster implements Service.
 type Cluster struct {
 	DB     Database
-	Prefix string // of its keys
+	Prefix string // begins each of its keys
 }
 
 func (c Cluster) run(ctx context.Context, f func(records) error) error {

@@ -47,7 +47,7 @@ type design struct {
 // comparison says how the load runs.
 type comparison struct {
 	rate     int           // buyers per second
-	timeout  time.Duration // of a call
+	timeout  time.Duration // bounds one call
 	lockstep bool          // ignore the clock: a second ends when its calls have. Then the counts don't depend on the machine's speed.
 	progress io.Writer
 }

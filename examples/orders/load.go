@@ -22,7 +22,7 @@ const (
 // load calls a service as buyers, merchants and an auditor do.
 type load struct {
 	service Service
-	timeout time.Duration // of a call
+	timeout time.Duration // bounds one call
 	rate    int           // buyers per second
 
 	mu      sync.Mutex     // guards all below

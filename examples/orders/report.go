@@ -60,7 +60,7 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	row(fmt.Sprint("sum of money, at first ", accountCount*openingBalance), units.cents, cluster.cents)
 	row(fmt.Sprintf("lines of code, beside %d shared", linesOfCode("service.go")), linesOfCode("units*.go"), linesOfCode("cluster.go"))
 
-	const width = 10 // of a bar at which all calls of a second fail
+	const width = 10 // the width of a bar at which all calls of a second fail
 	bar := func(failed int) string {
 		n := min((failed*width+rate-1)/rate, width)
 		return strings.Repeat("█", n) + strings.Repeat("·", width-n)

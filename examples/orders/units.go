@@ -14,7 +14,7 @@ import (
 // Units implements Service. It has no data, so many may run side by side.
 type Units struct {
 	routes       *Routes
-	timeout      time.Duration // of a call to one unit
+	timeout      time.Duration // bounds a call to one unit
 	accountUnits int           // accounts live in the units from 1 to this one: they can't follow growth without moving
 
 	mu        sync.Mutex   // guards all below

@@ -48,7 +48,7 @@ func (k kind) String() string {
 type meta struct {
 	kind   kind
 	expiry int64  // Unix time in milliseconds; 0: never
-	count  int64  // of a collection's elements
+	count  int64  // the number of a collection's elements
 	head   int64  // position of a list's first element
 	value  string // the string, or the id of the collection
 }

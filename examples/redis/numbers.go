@@ -101,7 +101,7 @@ const (
 	longDoubleBits   = 64
 	longDoubleMaxExp = 16384
 	longDoubleMinExp = -16444
-	longDoubleBytes  = 5 << 10 // of its text
+	longDoubleBytes  = 5 << 10 // bounds the text of such a number
 )
 
 // longDouble returns a number for addFloats, or refuses the command with errText.

@@ -15,9 +15,9 @@ import (
 
 // Limits of a request.
 const (
-	maxLineBytes    = 64 << 10  // of an inline command, as in Redis
-	maxValueBytes   = 6_000_000 // of an argument or a string: with its header it fits into a value of the cluster
-	maxCommandBytes = 64 << 20  // of a command, and of the commands of a MULTI block
+	maxLineBytes    = 64 << 10  // bounds an inline command, as in Redis
+	maxValueBytes   = 6_000_000 // bounds an argument or a string, so that it fits into a value with its header
+	maxCommandBytes = 64 << 20  // bounds a command, and the commands of a MULTI block together
 	argumentBytes   = 64        // what an argument counts beyond its length
 	maxBulkBytes    = 512 << 20 // beyond this a length is malformed, as in Redis
 )
@@ -31,7 +31,7 @@ type protocolError string
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
 // readCommand returns the words of the next command, which may be none. The buffer of r must have maxLineBytes.
-// Errors: errTooLarge, protocolError, those of r.
+// Errors: errTooLarge, protocolError, errors from r.
 func readCommand(r *bufio.Reader) ([]string, error) {
 	line, err := readLine(r)
 	if err != nil {

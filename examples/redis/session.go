@@ -154,7 +154,7 @@ func (s *session) reset() { *s = session{server: s.server, options: s.options} }
 
 // watch is the state of a key at the time of WATCH.
 type watch struct {
-	commitTS uint64 // of its meta pair
+	commitTS uint64 // the commit timestamp of its meta pair
 	expiry   int64  // as in meta
 }
 

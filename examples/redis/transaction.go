@@ -39,7 +39,7 @@ func newServer(c *client.Client) *server {
 	return s
 }
 
-// execute runs commands atomically and returns their replies. Errors: those of transact, errWatchedKeyChanged.
+// execute runs commands atomically and returns their replies. Errors: any error from transact, errWatchedKeyChanged.
 func (s *session) execute(ctx context.Context, requests []request, watched map[string]watch) (replies []reply, err error) {
 	var latched []string
 	local := len(watched) == 0

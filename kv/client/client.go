@@ -48,11 +48,11 @@ type Options struct {
 	// leader, and costs a round trip between the stores, or two in a transaction.
 	FollowerReads bool
 
-	Seed        uint64            // of the backoff; 0: random
+	Seed        uint64            // seeds the backoff; 0: random
 	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
 }
 
-// Errors beyond those of the context. Test with errors.Is.
+// Errors beyond the errors of the context. Test with errors.Is.
 var (
 	// ErrClosed means that the Client was closed.
 	ErrClosed = errors.New("client is closed")
@@ -270,7 +270,7 @@ func (c *Client) markUnreachable(at regionLocation) {
 	c.moved[at.Peer.StoreID] = true
 }
 
-// sleep waits for d, unless the call must end first. Error: that of ended.
+// sleep waits for d, unless the call must end first. Error: the error of ended.
 func (c *Client) sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

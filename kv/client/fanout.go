@@ -148,9 +148,9 @@ func split[T any](
 type round[T any] struct {
 	mu           sync.Mutex // guards all below
 	failed       []T        // items to send again
-	slowest      outcome    // of the failed groups, the one with the longest backoff
+	slowest      outcome    // the outcome of the failed group with the longest backoff
 	permanent    error      // the first error that a retry can't fix
-	undetermined error      // of a request that may have taken effect
+	undetermined error      // the error of a request that may have taken effect
 	// tooLarge is the number of items of the largest group whose response would have been too large. They are also in failed.
 	tooLarge int
 }

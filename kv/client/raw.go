@@ -110,7 +110,7 @@ type Swap struct {
 	ExpectAbsent bool
 	Expected     []byte
 	Value        []byte
-	TTL          time.Duration // of the new value; 0: it never expires
+	TTL          time.Duration // the lifetime of the new value; 0: it never expires
 }
 
 // Swapped is the outcome of a Swap.

@@ -196,7 +196,7 @@ func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 
 // Checksum is the checksum of a range. It doesn't depend on the order of the pairs or on region boundaries.
 type Checksum struct {
-	XOR   uint64 // of the CRC-64 (ECMA) of each key followed by its value
+	XOR   uint64 // the XOR of the CRC-64 (ECMA) of each key followed by its value
 	Pairs uint64
 	Bytes uint64 // the lengths of all keys and values together
 }

@@ -34,11 +34,11 @@ type pageReader interface {
 type scanner struct {
 	c      *Client
 	reader pageReader
-	parts  []scanPart  // of consecutive regions, in the order of the scan
+	parts  []scanPart  // the parts of consecutive regions, in the order of the scan
 	rest   ScanOptions // what follows the parts
 	done   bool        // nothing follows the parts
 	window int         // how many parts are read at once
-	limit  int         // of a page, in pairs
+	limit  int         // the most pairs in a page
 }
 
 // scanPart is what is left of the scan in one region.

@@ -201,7 +201,7 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 
 // LockAtCommit makes keys that the transaction has only read conflict as if it had written them: Commit fails if another
 // transaction has written or locked one of them since this one began. That prevents write skew. The call sends nothing and never
-// waits. It has no effect on a key of LockKeys, which must be read after that call. Errors: those of Set.
+// waits. It has no effect on a key of LockKeys, which must be read after that call. Errors come from Set.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. Then the

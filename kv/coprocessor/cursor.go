@@ -14,7 +14,7 @@ type cursor struct {
 	descending bool // set it before the first call of next
 
 	ranges []region.Range // not begun yet
-	pairs  *txn.Iterator  // of the current range; nil between two ranges
+	pairs  *txn.Iterator  // the iterator of the current range; nil between two ranges
 	last   txn.Pair       // the pair that was returned last
 
 	stopping bool   // see stop

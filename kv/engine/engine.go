@@ -82,7 +82,7 @@ var (
 const (
 	MaxKeySize   = 16 << 10 // twice the largest user key, because transactions encode keys and append timestamps
 	MaxValueSize = 7 << 20  // more than the largest user value; badger accepts no entry of 8 MiB
-	MaxBatchSize = 16 << 20 // of Batch.Size; more than the largest Raft entry
+	MaxBatchSize = 16 << 20 // bounds Batch.Size; more than the largest Raft entry
 	OpOverhead   = 32       // added for each operation by Batch.Size: headers, checksums, pointers
 )
 

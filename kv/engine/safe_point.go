@@ -33,7 +33,7 @@ func (op Op) RaisesSafePoint() bool {
 	return op.CF == Meta && op.Kind == OpPut && len(op.Key) == len(safePointKeys.Lower) && bytes.HasPrefix(op.Key, []byte(safePointPrefix))
 }
 
-// SafePoint returns the highest safe point that was written to an engine, or 0. Errors: those of the snapshot, ErrCorrupt.
+// SafePoint returns the highest safe point that was written to an engine, or 0. Errors: any error from the snapshot, ErrCorrupt.
 func SafePoint(snap Snapshot) (uint64, error) {
 	it, err := snap.Iterator(Meta, safePointKeys)
 	if err != nil {

@@ -35,7 +35,7 @@ type Config struct {
 	// AllowedHosts are further names by which HTTP clients reach the node.
 	AllowedHosts []string
 
-	TLS *security.TLS // of all connections; nil: plain ones
+	TLS *security.TLS // secures all connections; nil: plain ones
 
 	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a standalone store: a cluster of its
 	// own, without replicas, whose scheduler listens on SchedulerAddr.
@@ -45,13 +45,13 @@ type Config struct {
 
 	SweepInterval time.Duration // between two removals of expired pairs from the disk; 0: none
 	GCLifeTime    time.Duration // how long old versions are kept, unless the cluster has TiDB; 0: DefaultGCLifeTime
-	Version       string        // of the program, for the status page
+	Version       string        // the version of the program, for the status page
 	Logger        *slog.Logger  // nil: no log
 
 	// The rest is for a store of a cluster.
 
 	Labels       map[string]string // where the store is, such as zone: eu1
-	TickInterval time.Duration     // of Raft: a heartbeat per tick, an election after 10 to 19 ticks without one; 0: 100 ms
+	TickInterval time.Duration     // Raft's tick: a heartbeat per tick, an election after 10 to 19 ticks without one; 0: 100 ms
 	ReadMode     raft.ReadMode     // how the leader makes sure that it still leads before it answers a read
 	LogEntries   uint64            // entries that a region's log may have before it is compacted; 0: 65536
 	With         []string          // optimizations that are turned on: see ExtraOptimizations
@@ -78,7 +78,7 @@ const (
 const (
 	DefaultRegionMaxSize  = 144 << 20 // bytes
 	DefaultRegionMaxKeys  = 1_440_000
-	DefaultRegionSplitQPS = 3000 // of "kv serve", as in TiKV
+	DefaultRegionSplitQPS = 3000 // the default of "kv serve", as in TiKV
 )
 
 func (c Config) withDefaults() Config {

@@ -31,7 +31,7 @@ type lastTimestamp struct {
 
 // highestMillis returns the physical part of the highest timestamp that this store knows of: the
 // highest one in its logs and its data, or the time that the last scheduler would have reached by
-// now. The result is positive. Errors: that of ctx; those of the engine.
+// now. The result is positive. Errors: the error of ctx; errors from the engine.
 func (m *registration) highestMillis(ctx context.Context, s storage) (int64, error) {
 	if err := awaitApplied(ctx, s); err != nil {
 		return 0, err
@@ -59,7 +59,7 @@ func (m *registration) expectedTimestamp() uint64 {
 }
 
 // awaitApplied waits until the data has all entries that the logs have now. It doesn't wait for
-// replicas that will never apply them. Error: that of ctx.
+// replicas that will never apply them. It fails only if ctx ends.
 func awaitApplied(ctx context.Context, s storage) error {
 	ends := map[uint64]uint64{}
 	for _, v := range s.Views() {

@@ -33,7 +33,7 @@ type regionSizes struct {
 
 // measuredSize is the size of a region at some time.
 type measuredSize struct {
-	version   uint64       // of the region
+	version   uint64       // the version of the region
 	size      regionSize   // at that time
 	written   regionSize   // the region's write counters at that time
 	missed    regionSize   // writes that may be in the region, but not in size

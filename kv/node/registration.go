@@ -55,7 +55,7 @@ type registration struct {
 	self      client.Store // without the id
 	log       *slog.Logger
 
-	api        client.API // of the cluster
+	api        client.API // the API of the cluster
 	registered bool       // the scheduler may know the store
 
 	// failures counts the heartbeats that have failed. After one, the scheduler may have lost everything, so all is reported again.

@@ -71,7 +71,7 @@ type serverInvariants struct {
 // commandRead is what a command has known when it read.
 type commandRead struct {
 	term        uint64
-	highestRead uint64 // of its region, before it
+	highestRead uint64 // the highest read of its region before the command
 }
 
 // fastCommit is a key whose fast commit is being written.

@@ -38,8 +38,8 @@ type nemesis struct {
 	random   *rand.Rand
 	favorite *machine       // it gets most faults, in some runs
 	kv       *client.Client // for changes of regions
-	sockets  *sockets       // of kv
-	end      time.Time      // of all faults so far
+	sockets  *sockets       // the sockets of kv
+	end      time.Time      // the end of all faults so far
 }
 
 // action is a fault on a machine that lasts for d, or a change.

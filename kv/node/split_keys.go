@@ -37,7 +37,7 @@ func checkSplitKeys(api client.API, keys [][]byte) error {
 type pair struct {
 	cf   engine.CF
 	key  []byte // valid until the next pair
-	size int    // of key and value, in bytes
+	size int    // the size of key and value, in bytes
 }
 
 // withStartKeys yields, for each pair, the last valid region start key at or before the pair, and the size of the pair.
@@ -62,7 +62,7 @@ func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] 
 
 // regionSize is how much a region holds.
 type regionSize struct {
-	bytes uint64 // of keys and values
+	bytes uint64 // the size of keys and values
 	keys  uint64
 }
 

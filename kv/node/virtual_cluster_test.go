@@ -70,11 +70,11 @@ type virtualCluster struct {
 	machines []*machine
 	running  sync.WaitGroup // all goroutines of the test; they end with ctx
 
-	watcher    storageWatcher // of all stores; may be nil
+	watcher    storageWatcher // watches all stores; may be nil
 	clockError atomic.Int64   // how far the scheduler's clock is ahead, as a time.Duration
 
 	log     *slog.Logger
-	logText bytes.Buffer // of all processes; guarded by the handler of log
+	logText bytes.Buffer // the log of all processes; guarded by the handler of log
 
 	mu               sync.Mutex // guards all below
 	schedulerOptions scheduler.Options
@@ -201,7 +201,7 @@ type machine struct {
 	process  *process      // nil: the machine is down
 	downtime time.Duration // between the end of a process and the start of the next one
 	storeID  uint64        // 0: it has never started
-	lastErr  error         // of the last Start
+	lastErr  error         // the error of the last Start
 	// onDisk is called before each operation of the disk, unless it is nil. It may wait, crash the process, or return an error.
 	onDisk func(p *process, op errorfs.Op) error
 }

@@ -202,7 +202,7 @@ type virtualConn struct {
 	peer     *virtualConn
 	inbox    []packet
 	broken   error     // why this end can't be used any more
-	deadline time.Time // of reads
+	deadline time.Time // for reads
 	wake     chan struct{}
 }
 

@@ -25,7 +25,7 @@ const (
 type answer struct {
 	err      error
 	term     uint64
-	snapshot engine.Snapshot // of a successful read; the caller closes it
+	snapshot engine.Snapshot // the result of a successful read; the caller closes it
 }
 
 func newCaller(reads bool) *caller { return &caller{reads: reads, done: make(chan answer, 1)} }

@@ -13,7 +13,7 @@ import (
 
 // Checksum is the result of a consistency check on one replica.
 type Checksum struct {
-	Index uint64 // of the region's log
+	Index uint64 // an index in the region's log
 	Sum   uint64
 	Err   error // the data could not be read
 }
@@ -25,7 +25,7 @@ type checksumJob struct {
 }
 
 // CheckConsistency makes all replicas of a region that this store leads compute a checksum at the same index. It returns nil when
-// the local replica has started. Errors: those of package region, that of ctx.
+// the local replica has started. Errors: any error from package region, the error of ctx.
 func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error {
 	return s.propose(ctx, store.CheckConsistency{ID: s.nextID.Add(1), RequestContext: store.RequestContext{RegionID: regionID}}, 0)
 }

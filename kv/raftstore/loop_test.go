@@ -29,7 +29,7 @@ type script struct {
 	turns    [][]store.Effect
 	calls    []string
 	onEvent  func(e store.Event) [][]store.Effect // returns further turns; may be nil
-	logError error                                // of the next write to the log
+	logError error                                // the error of the next write to the log
 }
 
 func (s *script) record(format string, args ...any) {
@@ -163,7 +163,7 @@ func TestConfirmedReadsShareASnapshot(t *testing.T) {
 		switch e := e.(type) {
 		case store.Read:
 			reads = append(reads, e.ID)
-		case store.Cancel: // of the third read, after which all are answered
+		case store.Cancel: // cancels the third read, after which all are answered
 			var answers []replica.Answer
 			for _, id := range reads {
 				answers = append(answers, replica.Answer{ID: id, Read: true, Term: 7})

@@ -77,7 +77,7 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 type ownRegion struct {
 	recovery.NewRegion
 	version    uint64
-	start      raftlog.Position // of its empty log
+	start      raftlog.Position // the start of its empty log
 	spareUntil uint64           // see replica.Record
 }
 

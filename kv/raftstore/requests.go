@@ -19,7 +19,7 @@ import (
 // Snapshot returns a snapshot of the region that contains every write acknowledged before the call. A leader with a lease takes it
 // at once; otherwise the loop confirms first that this peer still leads. The snapshot has the method Term, which returns the term of
 // the leader. With replica_read a follower serves it, too, and Term returns 0. The caller must Close it.
-// Errors: store.ClusterError, those of package region, that of ctx.
+// Errors: store.ClusterError, errors from package region, the error of ctx.
 func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 	return s.metered(&regionSnapshot{Snapshot: a.snapshot, region: view.Region, term: a.term}), nil
 }
 
-// Region returns the region that a request is for. Errors: those of Snapshot.
+// Region returns the region that a request is for. Errors come from Snapshot.
 func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	snap, err := s.Snapshot(ctx, rc)
 	if err != nil {
@@ -125,29 +125,29 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 	return err
 }
 
-// TransferLeader starts the transfer of a region's leadership from this store to another peer. Errors: those of package region,
-// raft.ErrBadTransfer, that of ctx.
+// TransferLeader starts the transfer of a region's leadership from this store to another peer. Errors: any error from package region,
+// raft.ErrBadTransfer, the error of ctx.
 func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.TransferLeader{ID: id, RequestContext: store.RequestContext{RegionID: regionID}, To: to}, 0)
 }
 
 // ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the change is applied here. A new peer
-// has no data yet: the leader sends it a snapshot. Errors: those of package region, with EpochNotMatchError if the region has
-// changed since the caller saw it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; that of ctx.
+// has no data yet: the leader sends it a snapshot. Errors: any error from package region, with EpochNotMatchError if the region has
+// changed since the caller saw it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; the error of ctx.
 func (s *RaftStore) ChangePeer(ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, 0)
 }
 
 // ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the joint configuration is applied here.
-// Errors: those of ChangePeer.
+// Errors come from ChangePeer.
 func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter, learner region.Peer) error {
 	return s.propose(ctx, store.ReplaceVoter{ID: s.nextID.Add(1), RequestContext: contextOf(rc), Voter: voter, Learner: learner}, 0)
 }
 
 // SplitRegion splits a region that this store leads. It returns nil when the split is applied here. The new regions elect their
-// leaders a little later. Errors: those of package region; store.ErrBadSplit; that of ctx.
+// leaders a little later. Errors: any error from package region; store.ErrBadSplit; the error of ctx.
 func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, regions []command.NewRegion) error {
 	if err := regionpb.CheckContext(rc); err != nil {
 		return err
@@ -157,8 +157,8 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 }
 
 // MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must be on the same stores. It returns nil
-// when the target has taken over the region here. Until then, the region serves nothing. Errors: those of package region, with
-// EpochNotMatchError if the target has changed; store.ErrBadMerge; that of ctx.
+// when the target has taken over the region here. Until then, the region serves nothing. Errors: any error from package region, with
+// EpochNotMatchError if the target has changed; store.ErrBadMerge; the error of ctx.
 func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.MergeRegion{ID: id, RequestContext: store.RequestContext{RegionID: regionID}, Target: target}, 0)

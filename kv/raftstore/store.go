@@ -57,7 +57,7 @@ type Options struct {
 	RequestBytes int // limit of the queued requests; 0: 64 MiB
 	MessageBytes int // limit of the queued messages from other stores; 0: 64 MiB
 
-	Seed    uint64               // of the election timeouts; 0: random
+	Seed    uint64               // seeds the election timeouts; 0: random
 	Clock   func() time.Duration // monotonic; nil: a clock that also runs while the machine sleeps
 	Logger  *slog.Logger         // nil: no log
 	Metrics *Metrics             // nil: none

@@ -133,7 +133,7 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 		require.NoError(c, leader.write("k", "v"))
 		for _, x := range []struct {
 			change func(*kvrpcpb.Context)
-			want   error // of this type
+			want   error // an error of this type
 		}{
 			{func(rc *kvrpcpb.Context) { rc.ClusterId++ }, &store.ClusterError{}},
 			{func(rc *kvrpcpb.Context) { rc.Peer.StoreId = 9 }, &region.StoreNotMatchError{}},

@@ -38,7 +38,7 @@ var mebibytes = flag.Int64("mib", 96, "how much TestWriteAmplification writes")
 type countingFS struct {
 	vfs.FS
 	bytes atomic.Int64
-	wal   atomic.Int64 // of pebble's write-ahead log; not in bytes
+	wal   atomic.Int64 // counts what pebble's write-ahead log gets; not in bytes
 }
 
 func (f *countingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {

@@ -11,7 +11,7 @@ import (
 
 // Checksum is the checksum of a set of pairs.
 type Checksum struct {
-	XOR   uint64 // of the CRC-64 (ECMA polynomial) of key and value of each pair
+	XOR   uint64 // the XOR of the CRC-64 (ECMA polynomial) of key and value of each pair
 	Pairs uint64 // number of pairs
 	Bytes uint64 // sum of the lengths of keys and values
 }
@@ -20,7 +20,7 @@ var ecma = crc64.MakeTable(crc64.ECMA)
 
 // ChecksumOf adds up all live pairs of the ranges. Expiry times don't count. The ranges must not overlap: a pair that counts
 // twice cancels itself in XOR.
-// Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; those of the snapshot.
+// Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; errors from the snapshot.
 func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now uint64) (Checksum, error) {
 	var sum Checksum
 	for _, r := range ranges {

@@ -12,7 +12,7 @@ import (
 
 // FindExpired reads at most limit pairs from start on and returns the keys of the expired ones. next is where to continue, or
 // nil at the end of the column family. The pairs may be written again before the caller deletes them: see DeleteExpired.
-// Errors: those of the snapshot.
+// Errors come from the snapshot.
 func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, now uint64,
 ) (keys [][]byte, next []byte, err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: start})
@@ -42,7 +42,7 @@ func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, no
 
 // DeleteExpired returns the batch that deletes those keys that have no live pair in this snapshot. The caller must keep other
 // writers away from the keys from before it takes the snapshot until it has written the batch.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
+// Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func DeleteExpired(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	for _, key := range keys {

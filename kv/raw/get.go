@@ -16,7 +16,7 @@ type Pair struct {
 
 // Get returns the value of key, and whether there is one: an expired pair is not found. An empty value is found, and is
 // []byte{}. The value belongs to the caller.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
+// Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []byte, found bool, err error) {
 	value, _, found, err = lookup(snap, cf, key, now)
 	return value, found, err
@@ -51,7 +51,7 @@ func BatchGet(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) ([]
 }
 
 // TTL returns the seconds until a pair expires, at least 1, or NoTTL if it never does.
-// Errors: ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
+// Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64, found bool, err error) {
 	_, expiresAt, found, err := lookup(snap, cf, key, now)
 	if err != nil || !found || expiresAt == noExpiry {

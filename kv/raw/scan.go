@@ -119,7 +119,7 @@ func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool,
 
 // BatchScan returns the pairs of several scans of one snapshot, one scan after the other. MaxResultSize limits all of them
 // together.
-// Errors, which leave no result: those of Scan.
+// Errors, which leave no result: errors from Scan.
 func BatchScan(snap engine.Snapshot, cf engine.CF, scans []ScanOptions, now uint64) ([]Pair, error) {
 	var found result
 	for _, options := range scans {

@@ -83,7 +83,7 @@ type pendingRequest struct {
 
 // pendingResponse is a response that was not sent yet.
 type pendingResponse struct {
-	id       uint64 // of the request
+	id       uint64 // the id of the request
 	response *batchResponse
 	held     *reservation // nil for a small response
 }

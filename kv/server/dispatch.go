@@ -83,7 +83,7 @@ func commandOf(req *batchRequest) frameCommand {
 	return frameCommand{req, field, m.Get(field).Message().Interface()}
 }
 
-// route calls the handler of the request's command. Errors: errUnimplemented, those of the handler.
+// route calls the handler of the request's command. Errors: errUnimplemented, errors from the handler.
 func (s *Server) route(ctx context.Context, req *batchRequest) (proto.Message, error) {
 	switch cmd := req.GetCmd().(type) {
 	case *tikvpb.BatchCommandsRequest_Request_RawGet:

@@ -26,7 +26,7 @@ import (
 // whole region.
 type span struct {
 	keys   [][]byte
-	bounds region.Range // of users' keys
+	bounds region.Range // in users' keys
 }
 
 // spanOf returns the smallest span that contains the ranges.

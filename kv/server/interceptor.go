@@ -25,7 +25,7 @@ import (
 type handler func(ctx context.Context) (any, error)
 
 // serve runs a request within the limits of the process. A large response comes with a reservation, which the caller releases when the
-// response is sent. Errors: errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, those of the handler.
+// response is sent. Errors: errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
 func (s *Server) serve(ctx context.Context, method string, req any, h handler) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()

@@ -63,7 +63,7 @@ type reservation struct {
 	write        bool // the request must not wait
 	keys, values bool // what the response contains of the pairs that the request reads
 
-	bytes    int   // of the response so far
+	bytes    int   // the size of the response so far
 	slot     bool  // a read has its slot
 	returned int64 // a write's part of memory.returned
 	released sync.Once
@@ -120,7 +120,7 @@ func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	return r.slot
 }
 
-// wait waits in line for a slot. Errors: errNoMemory, that of ctx.
+// wait waits in line for a slot. Errors: errNoMemory, the error of ctx.
 func (r *reservation) wait(ctx context.Context) error {
 	defer r.memory.waiting.Add(-1)
 	if r.memory.waiting.Add(1) > maxWaiting {

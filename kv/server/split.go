@@ -25,7 +25,7 @@ func (s *Server) SplitRegion(ctx context.Context, req *kvrpcpb.SplitRegionReques
 	}
 	keys := req.GetSplitKeys()
 	if len(keys) == 0 {
-		keys = [][]byte{req.GetSplitKey()} // of old clients
+		keys = [][]byte{req.GetSplitKey()} // old clients send this field
 	}
 	if !req.GetIsRawKv() {
 		encoded := make([][]byte, len(keys))

@@ -17,7 +17,7 @@ import (
 // that is out of date, the call returns an error of package region, and the client uses it to correct its cache.
 type Storage interface {
 	// Snapshot returns a view of the region that contains every write acknowledged before the call. The caller must Close it.
-	// Errors: those of package region; region.BusyError while the store stops; engine.ErrClosed; that of ctx.
+	// Errors: any error from package region; region.BusyError while the store stops; engine.ErrClosed; the error of ctx.
 	Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error)
 
 	// Write returns nil when the whole batch is durable and visible. The write is atomic. The caller must not change the batch, not
@@ -45,13 +45,13 @@ type changingStorage interface {
 type Leader interface {
 	// Contexts returns a request context for each of them.
 	Contexts() []*kvrpcpb.Context
-	// Region returns the region that a request is for. Errors: those of package region.
+	// Region returns the region that a request is for. Errors come from package region.
 	Region(ctx context.Context, rc *kvrpcpb.Context) (region.Region, error)
 }
 
 // Splitter is a Storage whose regions can be split.
 type Splitter interface {
 	// SplitRegion splits the region of a request, so that each key starts a new region, and returns all regions that cover the old
-	// one, in order. Errors: those of package region; others say why the region can't split like this.
+	// one, in order. Errors: any error from package region; others say why the region can't split like this.
 	SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error)
 }

@@ -42,7 +42,7 @@ func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, context
 
 // SweepExpired removes the expired raw pairs of the region in rc, and returns how many it removed. It reads each pair again under
 // its latch, so it never removes one that was written since. An error doesn't undo what was removed before.
-// Errors: those of the storage, engine.ErrCorrupt, that of ctx.
+// Errors: any error from the storage, engine.ErrCorrupt, the error of ctx.
 func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed int, err error) {
 	for _, cfName := range []string{"default", "lock", "write"} {
 		n, err := s.sweepCF(ctx, rc, cfName)

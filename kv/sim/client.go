@@ -21,8 +21,8 @@ const (
 	callDelete
 	callGet
 	callSwap        // put a value and return the previous one
-	callDeleteRange // of a region, in the column family raw
-	callCommand     // of a transaction
+	callDeleteRange // deletes keys of a region, in the column family raw
+	callCommand     // a command of a transaction
 )
 
 var callNames = [...]string{"", "put", "delete", "get", "swap", "delete-range", "command"}
@@ -77,7 +77,7 @@ type call struct {
 	done    bool
 	err     error       // nil if the call succeeded
 	unknown bool        // the write may have taken effect
-	command *txnCommand // of a transaction, instead of keys
+	command *txnCommand // a command of a transaction, instead of keys
 }
 
 // attempt is one request to one store. Each attempt of a write has a value of its own.
@@ -92,13 +92,13 @@ type attempt struct {
 
 	reads bool   // the next answer is about a read; a swap reads before it writes
 	old   uint32 // what a swap has read
-	term  uint64 // of the leader that confirmed this read
+	term  uint64 // the term of the leader that confirmed this read
 
 	ackedBefore []position    // the last acknowledged write of each key's region when the request arrived
 	leaseView   replica.View  // with which a lease read is served
 	atServer    bool          // the store doesn't know the request now
 	batch       *engine.Batch // what a command wants to write
-	result      any           // of the command
+	result      any           // the result of the command
 	reply       reply
 }
 
@@ -106,7 +106,7 @@ type reply struct {
 	err    error
 	lost   bool // the connection broke
 	values []uint32
-	result any // of a command
+	result any // the result of a command
 }
 
 // Errors of calls that no store has answered.

@@ -17,7 +17,7 @@ import (
 type Cluster struct {
 	opts      Options
 	seed      uint64
-	rnd       *rand.Rand // of the nemesis
+	rnd       *rand.Rand // the random source of the nemesis
 	now       time.Duration
 	queue     rafttest.Queue[event]
 	network   network

@@ -34,7 +34,7 @@ type txnCommand struct {
 // commandResult is what a command returns.
 type commandResult struct {
 	value any
-	err   error // of package txn
+	err   error // an error of package txn
 }
 
 // errNoAnswer means that the client has given up.

@@ -34,7 +34,7 @@ type faultyStore struct {
 	deleted []byte // a value that done restores
 	merged  uint64 // the region of the last MergeRegion
 
-	client *faultyClient // of transactions; nil: the store has the bug
+	client *faultyClient // runs transactions; nil: the store has the bug
 }
 
 func (f *faultyStore) now(now time.Duration) time.Duration {

@@ -55,7 +55,7 @@ func (t *transactor) scanLocks(_ context.Context, _ []byte, maxTS uint64) (locks
 	_, err = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand {
 		return &txnCommand{what: "find locks of", access: txn.ScanningLocks(maxTS), reads: true,
 			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-				found, err := txn.ScanLocks(snap, nil, nil, maxTS, 0) // of the whole store
+				found, err := txn.ScanLocks(snap, nil, nil, maxTS, 0) // the locks of the whole store
 				return slices.DeleteFunc(found, func(l *txn.KeyIsLockedError) bool {
 					return !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, l.Key) })
 				}), nil, err

@@ -20,7 +20,7 @@ type operation struct {
 	start  time.Duration
 	end    time.Duration // never: the outcome is unknown
 	store  uint64        // that answered, for the history page
-	swap   *attempt      // of a swap, with the value that it has read
+	swap   *attempt      // the attempt of a swap, with the value that it has read
 }
 
 // valueRead returns the value that an operation has read, and false if it reads none.

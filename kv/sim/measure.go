@@ -20,7 +20,7 @@ const (
 	measureFrom = 72*tick + tick/2
 
 	measuredKeys    = 64
-	measuredBackoff = 10 * time.Millisecond // of a client whose request was refused
+	measuredBackoff = 10 * time.Millisecond // the pause of a client whose request was refused
 	maxPause        = 100 * tick            // without a successful operation; then the measurement fails
 )
 

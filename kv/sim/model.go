@@ -20,7 +20,7 @@ type model struct {
 	c       *Cluster
 	regions map[uint64]*regionModel
 	ordered []*regionModel        // by range. They partition the key space
-	data    pairs                 // of all regions, each at its last entry
+	data    pairs                 // the pairs of all regions, each at its last entry
 	writes  map[uint32]writeState // by value
 	swaps   map[uint32]*attempt   // by value, those that were proposed
 	peers   map[uint64]bool       // all ids of peers that were ever used
@@ -43,7 +43,7 @@ type regionModel struct {
 type modelEntry struct {
 	term      uint64
 	hash      uint64
-	checksum  uint64  // of the region's data
+	checksum  uint64  // the checksum of the region's data
 	safePoint uint64  // to which some of that data was collected
 	compactTo uint64  // up to which index it allows the log to be compacted, or 0
 	reported  *uint64 // the result of the first replica, if the entry is a consistency check

@@ -26,8 +26,8 @@ type Options struct {
 	FollowerReaders int  // this many of the clients read from any replica
 	CollectGarbage  bool // one more client collects the garbage of transactions
 
-	Raft   raft.Config    // of every peer
-	Limits replica.Limits // of every store. Zero fields depend on the seed; with NoFaults they are the defaults
+	Raft   raft.Config    // the configuration of every peer
+	Limits replica.Limits // for every store. Zero fields depend on the seed; with NoFaults they are the defaults
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
@@ -78,7 +78,7 @@ const (
 type Result struct {
 	Seed        uint64
 	Err         error  // nil, or a rafttest.Failure that names the broken invariant (doc.go)
-	Hash        uint64 // of all events
+	Hash        uint64 // a hash of all events
 	Events      int
 	Now         time.Duration // the virtual time at the end
 	Counts      Counts
@@ -86,7 +86,7 @@ type Result struct {
 	Causes      []string                 // if Options.LogEvents and Record: the faults and calls, each a time and a sentence
 	EventLog    []string                 // if Options.LogEvents
 	Decisions   []Decision               // if Options.Record
-	State       string                   // of every store, if Err is not nil
+	State       string                   // a description of every store, if Err is not nil
 	HistoryPage []byte                   // an HTML page with the history that is not linearizable, if Options.Record
 }
 

@@ -17,7 +17,7 @@ type pairs []pair
 type pair struct {
 	key   []byte
 	cf    engine.CF
-	hash  uint64 // of the pair
+	hash  uint64 // a hash of the pair
 	value uint32 // its number, or 0 if no client has put it
 }
 

@@ -34,7 +34,7 @@ type core interface {
 // process is a server of the cluster. Only its disks survive a crash.
 type process struct {
 	c             *Cluster
-	id            uint64 // of the store
+	id            uint64 // the id of the store
 	log           disk
 	data          disk
 	otherLog      LogDisk // has the raft log instead of log; may be nil
@@ -58,7 +58,7 @@ type process struct {
 
 	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
 	clockBase  time.Duration
-	drift      int64 // of the clock, in millionths
+	drift      int64 // the drift of the clock, in millionths
 
 	inbox       []store.Event
 	maxEvents   int           // that one turn takes out of the inbox
@@ -67,7 +67,7 @@ type process struct {
 	preemptions uint64        // how often preemption was drawn
 	nextTurn    time.Duration // when the next evTurn is due; 0 if none is scheduled
 
-	effects       []store.Effect // of the current turn
+	effects       []store.Effect // the effects of the current turn
 	next          int            // the index of the next one
 	busy          bool           // effects are being carried out
 	writing       bool           // the next effect is a write that has begun

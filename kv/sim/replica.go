@@ -21,7 +21,7 @@ import (
 // replicaState is a region on a store, whether or not the store has a peer of it.
 type replicaState struct {
 	p  *process
-	id uint64 // of the region
+	id uint64 // the id of the region
 
 	peer    uint64     // the peer that made the last promise, or was found at the start
 	durable durable    // survives every crash
@@ -37,9 +37,9 @@ type replicaState struct {
 	tombstone   uint64 // the last destroyed peer
 	state       regionState
 	applied     uint64
-	checksum    uint64       // of the pairs in dataRange
+	checksum    uint64       // the checksum of the pairs in dataRange
 	installing  bool         // the data is incomplete
-	dataRange   region.Range // of state, or of the snapshot that is being installed
+	dataRange   region.Range // the range of state, or of the snapshot that is being installed
 	truncated   uint64
 	compactable uint64 // the log may be compacted up to here, according to the applied entries
 	view        replica.View

@@ -22,7 +22,7 @@ import (
 type scheduler struct {
 	*cluster.Cluster
 	c       *Cluster
-	lastID  uint64 // of regions and peers
+	lastID  uint64 // the last id of a region or a peer
 	reports uint64
 
 	balancer *balance.Balancer
@@ -30,8 +30,8 @@ type scheduler struct {
 
 	oracle      *tso.Oracle
 	clock       tso.Clock
-	savedBound  int64         // of the timestamps
-	clockOffset time.Duration // of the machine on which the scheduler runs
+	savedBound  int64         // the saved bound of the timestamps
+	clockOffset time.Duration // the clock's error of the machine on which the scheduler runs
 }
 
 // firstNewID is greater than the ids of the initial regions and peers.

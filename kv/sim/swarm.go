@@ -20,7 +20,7 @@ type swarm struct {
 	victim   uint64
 	faults   []func(*Cluster, *process) // each as often as it is likely
 	pause    time.Duration              // the longest time between two faults
-	slowAdds int                        // of four new peers, this many get their first snapshot late
+	slowAdds int                        // so many of four new peers get their first snapshot late
 	longest  time.Duration              // the longest hold
 }
 
@@ -179,12 +179,12 @@ func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 
 // What a hold delays on its store.
 const (
-	holdMessages = "messages" // of one region, to the store
-	holdStream   = "streams"  // of one region, to the store
+	holdMessages = "messages" // holds one region's messages to the store
+	holdStream   = "streams"  // holds one region's streams to the store
 	holdInstall  = "installs"
-	holdSync     = "syncs"   // of the data
+	holdSync     = "syncs"   // holds the syncs of the data
 	holdApply    = "applies" // in the background
-	holdLookup   = "lookups" // of stale peers, at the scheduler
+	holdLookup   = "lookups" // holds the questions of stale peers to the scheduler
 )
 
 // hold delays something on a store until a time, also across restarts.

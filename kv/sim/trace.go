@@ -40,7 +40,7 @@ const traceHeader = "# trace of sim, version 1"
 // Trace is the content of a trace file.
 type Trace struct {
 	Test      string // package and name of the test, as go test expects them
-	Scenario  string // of that test
+	Scenario  string // the scenario of that test
 	Seed      uint64
 	Failure   string // the broken invariant, or ""
 	Decisions []Decision

@@ -21,8 +21,8 @@ import (
 
 const (
 	txnKeys     = 4          // that all transactions share
-	txnTime     = 100 * tick // of a client for one transaction
-	commandTime = 20 * tick  // of a command, until the client sends it again
+	txnTime     = 100 * tick // how long a client gives one transaction
+	commandTime = 20 * tick  // how long a client waits before it sends a command again
 )
 
 // txnKey returns the i-th key: a register, or a list to which transactions append. They are spread over the key space.
@@ -51,7 +51,7 @@ type transactor struct {
 	stopped bool // the run is over
 
 	waitsFor *round
-	deadline time.Duration // of the transaction
+	deadline time.Duration // the deadline of the transaction
 	dead     bool          // its client has died
 }
 

@@ -15,7 +15,7 @@ type Workload struct {
 	Costs
 
 	Operation Operation
-	Commit    percolator.Mode // of transactions
+	Commit    percolator.Mode // how transactions commit
 	Regions   int             // from 1 to 50. Clients are spread over them
 	Clients   int             // each waits for its answer before it starts the next operation
 	Think     time.Duration   // before each operation a client waits for a random time up to this
@@ -64,7 +64,7 @@ type Measurement struct {
 	Counts
 	Frames, Bytes int // between stores
 
-	Latencies    []time.Duration // of the operations that succeeded, ascending
+	Latencies    []time.Duration // the latencies of the operations that succeeded, ascending
 	Elapsed      time.Duration   // until the last answer
 	LongestPause time.Duration   // in which no operation succeeded
 	EventLog     []string        // times are in milliseconds

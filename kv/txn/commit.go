@@ -17,7 +17,7 @@ import (
 //
 // Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless 0 < startTS < commitTS <= MaxTimestamp,
 // or if another transaction has committed a key at commitTS;
-// ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
+// ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err

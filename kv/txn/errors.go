@@ -19,7 +19,7 @@ func (e *KeyIsLockedError) Error() string {
 	return fmt.Sprintf("key %s is locked by transaction %d with primary %s", quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
-// ConflictReason says which rule a transaction would have broken. The numbers are those of the protocol.
+// ConflictReason says which rule a transaction would have broken. The protocol has the same numbers.
 type ConflictReason uint8
 
 // The reasons of a WriteConflictError.
@@ -35,7 +35,7 @@ const (
 type WriteConflictError struct {
 	StartTS          uint64
 	Key, Primary     []byte
-	ConflictStartTS  uint64 // of the other transaction
+	ConflictStartTS  uint64 // the start of the other transaction
 	ConflictCommitTS uint64 // 0: it has only locked the key so far
 	Reason           ConflictReason
 }
@@ -94,7 +94,7 @@ type AssertionFailedError struct {
 	StartTS                           uint64
 	Key                               []byte
 	Assertion                         Assertion
-	ExistingStartTS, ExistingCommitTS uint64 // of the newest version, 0 if there is none
+	ExistingStartTS, ExistingCommitTS uint64 // the timestamps of the newest version, 0 if there is none
 }
 
 func (e *AssertionFailedError) Error() string {

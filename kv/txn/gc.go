@@ -19,7 +19,7 @@ const (
 )
 
 // FindGarbage returns the first keys from start on that have records for CollectGarbage, and where to continue, or nil at the
-// end of the range. An empty start is the first key. Errors: those of the snapshot.
+// end of the range. An empty start is the first key. Errors come from the snapshot.
 func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	var g garbage
@@ -54,7 +54,7 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 //
 // more says that the batch would have been too large: write it, and call CollectGarbage again. Reads between two batches return
 // the same results as before.
-// Errors, which leave no batch: those of the snapshot.
+// Errors, which leave no batch: errors from the snapshot.
 func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batch *engine.Batch, more bool, err error) {
 	batch = &engine.Batch{}
 	for _, user := range keys {

@@ -33,7 +33,7 @@ type Read struct {
 // caller.
 //
 // If the key has a lock that may still be committed at or below read.TS, the value is not known yet: KeyIsLockedError.
-// Errors: also ErrEmptyKey, ErrKeyTooLarge; those of the snapshot.
+// Errors: also ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool, err error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -115,11 +115,11 @@ func valueOfLock(reader *mvcc.Reader, key []byte, lock *mvcc.Lock, read Read) (v
 type Pair struct {
 	Key, Value []byte
 	Err        error
-	CommitTS   uint64 // of the value, if the read has NeedCommitTS; otherwise 0
+	CommitTS   uint64 // the value's commit timestamp if the read has NeedCommitTS; otherwise 0
 }
 
 // BatchGet returns the pairs of those keys that have a value, in the order of keys. A locked key doesn't hide the others: it
-// has a pair with a KeyIsLockedError. Errors, which leave no result: ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; those of
+// has a pair with a KeyIsLockedError. Errors, which leave no result: ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; errors from
 // the snapshot.
 func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 	reader := mvcc.NewReader(snap)

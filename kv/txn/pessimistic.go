@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Check says how Prewrite treats a key of a pessimistic transaction. The numbers are those of the protocol.
+// Check says how Prewrite treats a key of a pessimistic transaction. The protocol has the same numbers.
 type Check uint8
 
 // The checks.
@@ -61,7 +61,7 @@ type LockedKey struct {
 //
 // Errors, which leave no batch: KeyIsLockedError: wait for that transaction, and try again; WriteConflictError with
 // PessimisticRetry: use a new ForUpdateTS; AlreadyExistError; PessimisticLockRolledBackError; ErrBadMutation if the transaction
-// has prewritten a key; those of invalid requests; those of the snapshot.
+// has prewritten a key; errors from invalid requests; errors from the snapshot.
 func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch, error) {
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return nil, nil, err

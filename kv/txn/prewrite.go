@@ -22,7 +22,7 @@ const (
 	OpCheckNotExists               // demands that the key has no value, and writes nothing
 )
 
-// Assertion is a client's claim that a key exists or doesn't exist. The numbers are those of the protocol.
+// Assertion is a client's claim that a key exists or doesn't exist. The protocol has the same numbers.
 type Assertion uint8
 
 // The assertions.
@@ -45,14 +45,14 @@ type Mutation struct {
 
 // PrewriteRequest is a part of a transaction: the mutations of one region.
 type PrewriteRequest struct {
-	Mutations []Mutation // of different keys
+	Mutations []Mutation // each has another key
 	Primary   []byte     // a key of the transaction, the same in all its requests
 	StartTS   uint64
 	TTL       uint64 // milliseconds: see mvcc.Lock
 	TxnSize   uint64
 
 	MinCommitTS uint64 // 0, or the lowest timestamp at which the transaction may commit
-	ForUpdateTS uint64 // of a pessimistic transaction; 0 for an optimistic one
+	ForUpdateTS uint64 // the for-update timestamp of a pessimistic transaction; 0 for an optimistic one
 	Retry       bool   // the client has sent the request before
 
 	FastAssertions bool // skip the assertions that would cost a read

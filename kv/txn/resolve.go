@@ -14,7 +14,7 @@ import (
 )
 
 // ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start, inclusive, to end, exclusive,
-// at most limit of them; 0 is no limit. An empty key is no bound. Errors: those of the snapshot; ErrResultTooLarge, because
+// at most limit of them; 0 is no limit. An empty key is no bound. Errors: any error from the snapshot; ErrResultTooLarge, because
 // fewer locks than limit would tell the client that there are no more.
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
@@ -50,7 +50,7 @@ func (l *keyList) add(key []byte) { l.keys, l.bytes = append(l.keys, key), l.byt
 func (l *keyList) full() bool     { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
 // FindLocks returns the first keys from start on that are locked by transactions in ended, and where to continue, or nil at the
-// end of the range. An empty start is the first key. Errors: those of the snapshot.
+// end of the range. An empty start is the first key. Errors come from the snapshot.
 func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	err = mvcc.WalkLocks(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {

@@ -11,7 +11,7 @@ import (
 // arrives late.
 //
 // It may arrive again, and before the prewrite. Errors, which leave no batch: CommittedError; ErrEmptyKey, ErrKeyTooLarge,
-// ErrBadTimestamp; those of the snapshot.
+// ErrBadTimestamp; errors from the snapshot.
 func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batc
 }
 
 // Cleanup is Rollback for one key, if the transaction's lock on it has expired at currentTS. With currentTS == 0 it always
-// rolls back. Errors: KeyIsLockedError, if the lock has not expired; those of Rollback.
+// rolls back. Errors: KeyIsLockedError, if the lock has not expired; errors from Rollback.
 func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engine.Batch, error) {
 	if err := checkKeys([][]byte{key}, startTS); err != nil {
 		return nil, err

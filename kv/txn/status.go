@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Action is what CheckStatus has done to the transaction. The numbers are those of the protocol.
+// Action is what CheckStatus has done to the transaction. The protocol has the same numbers.
 type Action uint8
 
 // The actions.
@@ -28,7 +28,7 @@ type StatusRequest struct {
 	Primary []byte
 	StartTS uint64
 
-	CallerStartTS uint64 // of the transaction that met the lock: a read wants to see past it; 0 for a write
+	CallerStartTS uint64 // the start of a read that has met the lock and wants to see past it; 0 for a write
 	CurrentTS     uint64 // for the time to live of the lock
 
 	RollbackIfNotExist       bool // roll the transaction back if there is no trace of it, rather than return TxnNotFoundError
@@ -53,7 +53,7 @@ type Status struct {
 //     for locks that have a MinCommitTS: their clients can handle a raised value.
 //   - It never does either to an async commit. Its secondaries decide the outcome: see CheckSecondaryLocks.
 //
-// Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; those of the snapshot.
+// Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
 func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch, error) {
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return Status{}, nil, err
@@ -203,7 +203,7 @@ type SecondaryStatus struct {
 // CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all secondaries and the primary are
 // locked, the transaction is committed at the greatest MinCommitTS of these locks. If one of them is missing, or is only
 // pessimistic, the transaction can't have been committed, and the batch makes sure that it never will be. Errors: ErrEmptyKey,
-// ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; those of the snapshot.
+// ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; errors from the snapshot.
 func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (SecondaryStatus, *engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return SecondaryStatus{}, nil, err

@@ -128,7 +128,7 @@ func (a Access) highest() (highest uint64) {
 func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 
 // Run runs a command on snap and returns its batch, unless garbage collection may have removed records that the command needs.
-// Errors: TooOldError; those of the command and of the snapshot.
+// Errors: TooOldError; errors from the command and of the snapshot.
 func (t *Timestamps) Run(snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error)) (*engine.Batch, error) {
 	if err := t.CheckSafePoint(snap, a); err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 }
 
 // CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate unless an earlier call has settled
-// that. Errors: also that of allocate.
+// that. Errors: also the error of allocate.
 func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) error {
 	if ts <= t.allocated.Load() {
 		return nil

@@ -77,9 +77,9 @@ func wrap(text string, room float64) (lines []string) {
 // layout is the same for all steps of a figure, so that nothing moves unless it changes.
 type layout struct {
 	Figure
-	names        []string           // of the rows
+	names        []string           // the names of the rows
 	lanes        []string           // the rows that send or receive
-	heights      map[string]float64 // of the rows
+	heights      map[string]float64 // the heights of the rows
 	left         float64            // where the first column begins
 	first, last  int                // columns
 	boxHeight    float64

@@ -26,8 +26,8 @@ const (
 	LongestPause Metric = "longest pause ms" // between two successful operations
 	Messages     Metric = "messages/op"      // between stores
 	Frames       Metric = "frames/op"        // that carry these messages
-	Bytes        Metric = "bytes/op"         // of these frames
-	Syncs        Metric = "syncs/op"         // of the raft log
+	Bytes        Metric = "bytes/op"         // the size of these frames
+	Syncs        Metric = "syncs/op"         // the syncs of the raft log
 	Entries      Metric = "entries sent/op"  // each log entry is sent to two followers
 	DataWrites   Metric = "data batches/op"
 )

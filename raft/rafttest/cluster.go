@@ -85,7 +85,7 @@ type Cluster struct {
 	recorder
 
 	faults       bool
-	leasePhase   int                // of BiasLeases
+	leasePhase   int                // the phase of BiasLeases
 	horizons     map[uint64]horizon // with BiasChanges, by node
 	failedLeader uint64             // with BiasChanges: the leader of the follower that has last applied a change
 	crashes      uint32             // probability of a crash between two effects, in units of 2^-32

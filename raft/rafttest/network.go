@@ -10,7 +10,7 @@ import (
 type network struct {
 	n                 int
 	cut               []bool // from*n+to
-	lossPerMille      int    // of 1000 messages
+	lossPerMille      int    // so many of 1000 messages are lost
 	duplicatePerMille int
 	delayPerMille     int // take up to 30 ticks, and so arrive out of order
 }

@@ -25,7 +25,7 @@ type Simulation struct {
 	Seeds     int               // number of seeds that the test runs by default; 0 means 40
 	MustCover []string          // coverage points that some seed must reach; more seeds run if need be, and then the test fails
 	Rules     map[string]string // by invariant: the first line of a failure; the key "" is for all other rules of safety
-	Unit      string            // of the times in the event log; default "ticks"
+	Unit      string            // the unit of the times in the event log; default "ticks"
 
 	// Run runs a seed. EventLog and Trace of the outcome are needed only if withLog is true.
 	Run func(seed uint64, withLog bool) Outcome
@@ -50,13 +50,13 @@ type Outcome struct {
 	Trace       func(test, scenario string) string // returns the run as a file, whose second line is "# test: " and the test
 	Attachments []Attachment                       // further files about the failure
 
-	Decisions, Skipped int // of a replay: the number of decisions, and of those that no longer apply
+	Decisions, Skipped int // in a replay: the number of decisions, and how many of them no longer apply
 }
 
 // Attachment is a file that is saved next to the trace of a failure.
 type Attachment struct {
 	Name      string // for the reader, such as "picture"
-	Extension string // of the file name, such as ".html"
+	Extension string // the end of the file name, such as ".html"
 	Content   []byte
 }
 

@@ -14,9 +14,9 @@ import (
 // The lengths of the parts of a report, in lines. With the files and commands below them, and with
 // what the course's grader adds, the output has at most 60.
 const (
-	bodyLines    = 36 // of the failure, the story, the last events and the state together
+	bodyLines    = 36 // for the failure, the story, the last events and the state together
 	failureLines = 10
-	storyLines   = 14 // of a story that doesn't fit whole
+	storyLines   = 14 // for a story that doesn't fit whole
 	eventLines   = 6  // at least
 	stateLines   = 6
 	lineRunes    = 160

@@ -21,7 +21,7 @@ var timelinePage string
 type Timeline struct {
 	Title    string
 	Summary  string
-	Unit     string   // of the times in EventLog
+	Unit     string   // the unit of the times in EventLog
 	Causes   []string // faults and client calls
 	Failure  string   // the rule that broke after the last event; may be empty
 	EventLog []string `json:"-"`

@@ -26,7 +26,7 @@ const (
 
 // Options of a Balancer, with PD's names in parentheses.
 type Options struct {
-	Replicas       int           // of each region, an odd number (max-replicas); 0: 3
+	Replicas       int           // for each region, an odd number (max-replicas); 0: 3
 	LocationLabels []string      // keys of the labels that locate a store, from the largest failure domain to the smallest (location-labels)
 	DownAfter      time.Duration // a store that is silent for this long is lost (max-store-down-time); 0: 30 minutes
 	AddLimit       int           // replicas that a store receives at a time (max-snapshot-count); 0: 2

@@ -45,10 +45,10 @@ type Operator struct {
 	Steps    []Step        // not yet done, never empty
 	Target   region.Region // the neighbour, if the last step is a Merge
 
-	version  uint64 // of the region's epoch
-	confVer  uint64 // of the region's epoch, before the first step changes it
+	version  uint64 // the Version of the region's epoch
+	confVer  uint64 // the ConfVer of the region's epoch, before the first step changes it
 	demoting bool   // the first step began with a demotion
-	deadline int64  // of the first step
+	deadline int64  // the deadline of the first step
 	ordered  int64  // when the first step was first ordered; 0: not yet
 	repeat   int64  // when to order it again; 0: only after a heartbeat
 }

@@ -20,10 +20,10 @@ type store struct {
 	id       uint64
 	location []string // its values of the location labels
 	capacity int64    // bytes
-	bytes    int64    // of its replicas
+	bytes    int64    // the size of its replicas
 	leaders  int
 	adding   int          // replicas that operators are adding
-	heat     cluster.Heat // of its hot regions
+	heat     cluster.Heat // the traffic of its hot regions
 	policy   cluster.LeaderPolicy
 
 	responds bool

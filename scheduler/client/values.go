@@ -69,7 +69,7 @@ type Order struct {
 	Epoch    region.Epoch // the order is void if the region has a different epoch
 	Kind     OrderKind
 	Peer     region.Peer
-	Target   uint64      // of a Merge: the id of a neighbour
+	Target   uint64      // in a Merge: the id of a neighbour
 	Demote   region.Peer // with Promote: a voter that becomes a learner in the same joint change; may be zero
 }
 

@@ -39,7 +39,7 @@ type Store struct {
 	ID            uint64
 	Address       string // host:port for clients and other stores
 	StatusAddress string // host:port for metrics, or ""
-	Version       string // of its program, or ""
+	Version       string // the version of its program, or ""
 	State         StoreState
 	Labels        []Label
 	Leaders       LeaderPolicy
@@ -123,7 +123,7 @@ func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.State = Offline })
 }
 
-// UndrainStore makes an offline store up again. Errors: those of DrainStore; ErrInvalid if another
+// UndrainStore makes an offline store up again. Errors: any error from DrainStore; ErrInvalid if another
 // store has taken its address.
 func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	change, err := c.editStore(id, func(s *Store) { s.State = Up })
@@ -133,7 +133,7 @@ func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	return change, err
 }
 
-// SetLeaderPolicy sets the leader policy of a store. Errors: those of DrainStore.
+// SetLeaderPolicy sets the leader policy of a store. Errors come from DrainStore.
 func (c *Cluster) SetLeaderPolicy(id uint64, policy LeaderPolicy) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.Leaders = policy })
 }

@@ -243,7 +243,7 @@ type leadership struct {
 	client   *clientv3.Client
 	lease    clientv3.LeaseID
 	ttl      time.Duration
-	revision int64 // of leaderKey
+	revision int64 // the revision of leaderKey
 	now      func() time.Duration
 
 	expires atomic.Int64 // by now

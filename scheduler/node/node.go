@@ -32,9 +32,9 @@ import (
 // Config of a scheduler. Errors name the flags of "kv scheduler".
 type Config struct {
 	Listener net.Listener     // required: where clients connect; Close closes it
-	TLS      *security.TLS    // of all connections; nil: plain ones
+	TLS      *security.TLS    // secures all connections; nil: plain ones
 	Recover  *server.Recovery // nil: continue with the data as they are
-	API      cluster.API      // of a new cluster: see server.Options
+	API      cluster.API      // the API of a new cluster: see server.Options
 	Balance  balance.Options
 	Logger   *slog.Logger // nil: no log
 

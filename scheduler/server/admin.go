@@ -50,7 +50,7 @@ func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (start
 }
 
 // SetLeaderPolicy evicts all leaders from a store, grants it the leaders of all its regions, or ends either. The policy is durable, and
-// cluster.Store.Leaders shows it. Errors: those of cluster.Cluster.SetLeaderPolicy.
+// cluster.Store.Leaders shows it. Errors come from cluster.Cluster.SetLeaderPolicy.
 func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) error {
 	l, err := s.leading()
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) er
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.SetLeaderPolicy(storeID, policy) })
 }
 
-// DrainStore moves all replicas of a store to others. Errors: those of cluster.Cluster.DrainStore.
+// DrainStore moves all replicas of a store to others. Errors come from cluster.Cluster.DrainStore.
 func (s *Server) DrainStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *Server) DrainStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.DrainStore(storeID) })
 }
 
-// UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors: those of cluster.Cluster.UndrainStore.
+// UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors come from cluster.Cluster.UndrainStore.
 func (s *Server) UndrainStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {

@@ -26,7 +26,7 @@ type leader struct {
 	api       cluster.API
 	log       *slog.Logger
 	metrics   *metrics
-	clock     *steadyClock      // of the balancer: timeouts must not wait for a wall clock that has jumped back
+	clock     *steadyClock      // for the balancer: timeouts must not wait for a wall clock that has jumped back
 	dial      []grpc.DialOption // for calls to stores
 
 	timestamps *timestamps

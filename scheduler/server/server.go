@@ -51,10 +51,10 @@ type Options struct {
 	DialOptions []grpc.DialOption // additional ones for calls to stores
 	Logger      *slog.Logger      // nil: no log
 	Now         func() time.Time  // nil: time.Now
-	ClusterID   uint64            // of a new cluster; 0: random
+	ClusterID   uint64            // the id of a new cluster; 0: random
 	Recover     *Recovery         // nil: continue with the records as they are
 	Balance     balance.Options
-	API         cluster.API // of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
+	API         cluster.API // the API of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
 	Checks      []Check     // run every two seconds, also while no scheduler leads
 
 	// Name is what the view of health calls this scheduler.

@@ -64,7 +64,7 @@ type testRun struct {
 
 	durable  int64 // the bound that a restart loads
 	inFlight int64 // the bound that is being written, or 0
-	lastUpTo int64 // of this oracle
+	lastUpTo int64 // the last bound of this oracle
 
 	nextID uint64
 	open   map[uint64]uint32 // counts of waiting requests, by id

@@ -13,14 +13,14 @@ import (
 // Cluster executes the commands of package txn on keys of any region. It divides the keys by region, sends the parts
 // concurrently, and sends a part again after a region error or a lost response, which is harmless: every command is idempotent.
 //
-// Errors: those of the command in package txn. All others mean that there was no answer in time, that the request is invalid, or
+// Errors come from the command in package txn. All others mean that there was no answer in time, that the request is invalid, or
 // that a store has failed. An error is that of the last attempt: an earlier one may have succeeded.
 type Cluster interface {
 	// Timestamp allocates a timestamp.
 	Timestamp(ctx context.Context) (uint64, error)
 	// Now returns the time, to measure how long a transaction takes.
 	Now() time.Time
-	// Wait waits before the client looks at a lock again, longer with each attempt. Error: that of ctx.
+	// Wait waits before the client looks at a lock again, longer with each attempt. It fails only if ctx ends.
 	Wait(ctx context.Context, attempt int) error
 
 	// BatchGet returns the pairs of those keys that have a value or a lock, in any order.
@@ -73,7 +73,7 @@ type Part struct {
 	txn.Prewritten
 }
 
-// Errors beyond those of package txn and of the Cluster.
+// Errors beyond the errors of package txn and of the Cluster.
 var (
 	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got no response, or its leader
 	// lost it. Read the key, then decide.

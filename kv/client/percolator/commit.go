@@ -32,7 +32,7 @@ const (
 // Limits of an async commit, as in TiKV's client: the lock of the primary lists all other keys.
 const (
 	maxAsyncKeys  = 256
-	maxAsyncBytes = 4096 // of all keys
+	maxAsyncBytes = 4096 // counts all keys together
 )
 
 // commit is the end of a transaction.

@@ -73,7 +73,7 @@ type LockScanner func(ctx context.Context, start []byte, maxTS uint64) (locks []
 // scheduler must have reached upTo.
 //
 // It ends the transactions of dead clients. Their outcome is recorded in a version of the primary key, and the collection may
-// delete that version. Errors: those of scan and of the cluster.
+// delete that version. Errors come from scan and of the cluster.
 func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
 	for start := []byte(nil); ; {
 		locks, next, more, err := scan(ctx, start, upTo)
@@ -92,7 +92,7 @@ func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint
 }
 
 // EndDead ends the transactions of locks if they are decided, or if their clients seem to be dead. It returns the start of the oldest
-// transaction that is alive, or txn.MaxTimestamp. Errors: those of the cluster.
+// transaction that is alive, or txn.MaxTimestamp. Errors come from the cluster.
 func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError) (oldest uint64, err error) {
 	oldest = txn.MaxTimestamp
 	if len(locks) == 0 {

@@ -23,11 +23,11 @@ type Transaction struct {
 	began    time.Time
 
 	changes map[string]Change // by key
-	bytes   int               // of their keys and values
+	bytes   int               // the size of their keys and values
 	checked map[string]bool   // the keys of LockAtCommit
 
 	primary     atomic.Pointer[[]byte] // chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
-	forUpdateTS uint64                 // of the last LockKeys; 0: there was none
+	forUpdateTS uint64                 // the timestamp of the last LockKeys; 0: there was none
 	newestLock  uint64                 // the greatest lockedAt of its changes
 
 	failed error   // why the transaction can't continue
@@ -99,7 +99,7 @@ func (t *Transaction) Set(key, value []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), Value: append([]byte{}, value...), Found: true, op: txn.OpPut})
 }
 
-// Delete removes a key when the transaction commits. Errors: those of Set.
+// Delete removes a key when the transaction commits. Errors come from Set.
 func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
 }

@@ -114,7 +114,7 @@ type weights struct {
 type run struct {
 	first  rune
 	step   byte
-	weight []byte // of first
+	weight []byte // the weight of the character first
 }
 
 func (w *weights) append(key []byte, r rune) []byte {

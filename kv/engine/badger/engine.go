@@ -24,7 +24,7 @@ type Engine struct {
 	gate  gate.Gate
 	group group
 
-	sequence uint64 // of the last transaction; only the goroutine that commits uses it
+	sequence uint64 // the number of the last transaction; only the goroutine that commits uses it
 }
 
 var _ engine.Engine = (*Engine)(nil)

@@ -19,7 +19,7 @@ import (
 func TestGroupShares(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group
-		var sizes []int // of the groups; needs no lock, because commits do not overlap
+		var sizes []int // the sizes of the groups; needs no lock, because commits do not overlap
 		commit := func(batches []*engine.Batch) error {
 			sizes = append(sizes, len(batches))
 			time.Sleep(time.Second) // virtual time

@@ -35,7 +35,7 @@ type iterator struct {
 	reversed         bool    // the last move used reverse; the other cursor may be anywhere
 
 	at         position
-	key, value []byte // of the current pair; key is encoded
+	key, value []byte // the current pair; key is encoded
 	err        error
 }
 

@@ -22,7 +22,7 @@ import (
 
 const (
 	tableBytes    = 8 << 20  // also the size of a memory table: no entry may be larger
-	cacheBytes    = 16 << 20 // of blocks of tables
+	cacheBytes    = 16 << 20 // for the blocks of tables
 	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
 
 	// When this buffer is full, badger writes it out and ignores any error. So the buffer must hold a whole transaction, including

@@ -41,7 +41,7 @@ type Disk struct {
 	records [][]byte // each as encodeRecord made it, unless torn or flipped
 	durable int      // records[:durable] were synced
 	stats   Stats
-	syncErr error   // of the next sync
+	syncErr error   // the error of the next sync
 	owner   *Engine // the open engine, or nil
 
 	checkpoints int // how often the records were replaced

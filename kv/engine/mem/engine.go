@@ -20,7 +20,7 @@ type Engine struct {
 	dead      bool // crashed or closed
 	failed    error
 	versions  *versions
-	seq       uint64   // of the last batch applied
+	seq       uint64   // the number of the last batch applied
 	snapshots []uint64 // sequence numbers of the open snapshots, ascending
 }
 

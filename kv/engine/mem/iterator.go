@@ -25,7 +25,7 @@ type iterator struct {
 	lower, upper []byte // nil or empty: no bound
 
 	at         position
-	key, value []byte // of the pair, if at is onPair; the iterator's own copies
+	key, value []byte // the iterator's own copies of the pair, if at is onPair
 	err        error
 }
 

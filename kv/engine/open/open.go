@@ -37,7 +37,7 @@ func Check(name string) error {
 type Options = pebble.Options
 
 // Open opens the engine called name in dir. It creates the directory if it is missing; its parent must exist. Errors, each of
-// one line: those of Check, engine.ErrInUse, engine.ErrCorrupt, or an error of the file system.
+// one line: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or an error of the file system.
 func Open(name, dir string, opts Options) (engine.Engine, error) {
 	if err := Check(name); err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 		return e.walk(lower, upper)
 	}
 	inTables, err := e.pairBytes(lower, upper)
-	inMemory := e.db.Metrics().WAL.Size // of the memory tables
+	inMemory := e.db.Metrics().WAL.Size // the size of the memory tables
 	return max(inTables, onDisk) + uint64(float64(inMemory)*float64(onDisk)/float64(total)), err
 }
 

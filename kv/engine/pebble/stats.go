@@ -12,9 +12,9 @@ const baseLevelBytes = 64 << 20
 
 // Stats describe the files of an engine, and count its work since Open.
 type Stats struct {
-	DiskBytes uint64  // of all files
+	DiskBytes uint64  // the size of all files
 	Tables    []int64 // by level
-	Syncs     uint64  // of all files
+	Syncs     uint64  // the syncs of all files
 
 	// NeededBytes estimates the free disk space that the next flushes and one compaction need.
 	NeededBytes uint64

@@ -40,7 +40,7 @@ func New(e engine.Engine, opts Options) *Storage {
 }
 
 // Snapshot returns a snapshot that contains every write acknowledged before the call. The caller must Close it. Errors:
-// ClusterError, those of package region, ctx.Err(), engine.ErrClosed.
+// ClusterError, errors from package region, ctx.Err(), engine.ErrClosed.
 func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Sna
 }
 
 // Write writes a batch atomically and durably. The caller must not change the batch until Write returns. After ClusterError, an
-// error of package region or ctx.Err(), the batch is never written. Other errors are those of engine.Engine.Write.
+// error of package region or ctx.Err(), the batch is never written. Other errors come from engine.Engine.Write.
 func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := s.check(rc); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (s *Storage) Contexts() []*kvrpcpb.Context {
 	}}
 }
 
-// Region returns the region that a request is for. Errors: those of Snapshot.
+// Region returns the region that a request is for. Errors come from Snapshot.
 func (s *Storage) Region(_ context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	return s.opts.Region, s.check(rc)
 }

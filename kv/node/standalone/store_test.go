@@ -86,7 +86,7 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 func TestWritesOutsideTheRegionAreRefused(t *testing.T) {
 	s := newStore(t)
 	for _, c := range []struct {
-		start, end string // of a range delete; or the key of a put
+		start, end string // the bounds of a range delete; or the key of a put
 		ranged     bool
 		inside     bool
 	}{

@@ -47,7 +47,7 @@ type NewRegion struct {
 // differs from Epoch when the command is applied, nothing changes. When it was proposed, all peers had the whole log before this
 // entry.
 type PrepareMerge struct {
-	Epoch       region.Epoch // of the source
+	Epoch       region.Epoch // the epoch of the source
 	Target      uint64       // the neighbour that takes over the source
 	TargetEpoch region.Epoch // the epoch that the target must have for that
 }
@@ -55,9 +55,9 @@ type PrepareMerge struct {
 // CommitMerge merges a source into the region whose log has this command, the target. If the target's epoch differs from Epoch
 // when the command is applied, nothing changes.
 type CommitMerge struct {
-	Epoch       region.Epoch // of the target
+	Epoch       region.Epoch // the epoch of the target
 	Source      uint64
-	Index, Term uint64 // of the PrepareMerge in the source's log, which must be applied up to the entry before it
+	Index, Term uint64 // the PrepareMerge in the source's log, which must be applied up to the entry before it
 }
 
 // RollbackMerge ends the merge that the PrepareMerge at Index of Term has begun: the source serves again.

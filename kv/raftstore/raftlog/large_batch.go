@@ -19,8 +19,8 @@ const (
 	// maxRunBytes is the approximate size of the pieces into which a large append is divided.
 	maxRunBytes = 1 << 20
 
-	entryDiskBytes  = engine.OpOverhead + entryKeySize + 16         // of an entry without its data
-	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*1<<6 // of an update without its entries
+	entryDiskBytes  = engine.OpOverhead + entryKeySize + 16         // the size of an entry without its data
+	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*1<<6 // the size of an update without its entries
 )
 
 // splitUpdates divides updates so that each part fits into one engine batch. Usually there is one part. An append may be

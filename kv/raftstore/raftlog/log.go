@@ -43,7 +43,7 @@ type Log interface {
 	// raft.ErrUnavailable if hi is after Last.Index+1; ErrCorrupt.
 	Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error)
 
-	// Term returns the term of the entry at index, which may be Truncated.Index. Errors are those of Entries.
+	// Term returns the term of the entry at index, which may be Truncated.Index. Errors come from Entries.
 	Term(region, index uint64) (uint64, error)
 
 	// Bytes returns the approximate size of a region's entries, or 0 for an unknown region.

@@ -25,9 +25,9 @@ type engineLog struct {
 
 	regions    map[uint64]*regionLog
 	ordered    []*regionLog // the same logs, sorted by region id
-	cacheBytes uint64       // of all regions
+	cacheBytes uint64       // the cached bytes of all regions
 
-	batch   engine.Batch // of the current Write
+	batch   engine.Batch // the batch of the current Write
 	touched []*regionLog // the regions that it changes
 }
 

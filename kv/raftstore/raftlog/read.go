@@ -140,7 +140,7 @@ func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft
 
 // Term implements Log. The terms of Truncated (whose entry is deleted) and Last come from the region's state.
 // Only an entry that is not cached is read from the engine (readEntry).
-// Errors: those of regionWith and readEntry.
+// Errors come from regionWith and readEntry.
 func (l *engineLog) Term(region, index uint64) (uint64, error) {
 	if r, ok := l.regions[region]; ok {
 		switch index {

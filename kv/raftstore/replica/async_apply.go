@@ -27,7 +27,7 @@ import (
 type applyQueue struct {
 	task    *ApplyTask   // has the oldest entries; nil if there is no task
 	entries []raft.Entry // come after the entries of task and of merge.postponed
-	bytes   uint64       // of the Data of entries
+	bytes   uint64       // the size of the Data of entries
 }
 
 // push adds entries to the end.

@@ -26,11 +26,11 @@ type Checksum struct {
 	RegionID uint64
 	Index    uint64
 	Range    region.Range
-	After    *engine.Batch // of Work.Data: the engine snapshot must be taken between this batch and the next
+	After    *engine.Batch // a batch of Work.Data: the engine snapshot must be taken between this batch and the next
 }
 
 // CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request with this id is answered when the entry
-// is applied here. An error is the answer: those of CheckLeader and propose.
+// is applied here. An error is the answer: errors from CheckLeader and propose.
 func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err

@@ -21,7 +21,7 @@ import (
 type idleness struct {
 	ticks       int
 	last        uint64 // the end of its log at the last tick
-	incarnation uint64 // of its store, while it hibernates
+	incarnation uint64 // the incarnation of its store, while it hibernates
 }
 
 func (r *Replica) tickIdleness() {

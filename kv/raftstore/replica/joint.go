@@ -66,8 +66,8 @@ func (r *Replica) joint() *raft.ConfState {
 }
 
 // ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns nil, the request with this id is
-// answered when this peer has entered the joint configuration. An error is the answer, and nothing was proposed: those of CheckLeader,
-// raft.ErrBadConfChange if the peers have other roles, and those of proposeChange.
+// answered when this peer has entered the joint configuration. An error is the answer, and nothing was proposed: errors from CheckLeader,
+// raft.ErrBadConfChange if the peers have other roles, and errors from proposeChange.
 //
 // The voter may be this leader. It stays a member, and transfers leadership when it has lost its vote.
 func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner region.Peer) error {
@@ -84,7 +84,7 @@ func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner reg
 }
 
 // proposeChange proposes changes; the first change concerns peer. Errors: raft.ErrBadConfChange if peer has the id of a removed
-// peer; ErrNoQuorum; those of propose.
+// peer; ErrNoQuorum; errors from propose.
 func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
 	if r.wasRemoved(peer.ID) {
 		return fmt.Errorf("%w: peer %d was removed; ask the scheduler for a new id", raft.ErrBadConfChange, peer.ID)

@@ -51,8 +51,8 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 }
 
 // ChangePeer proposes a membership change. If it returns nil, the request with this id is answered when the change is applied
-// here. An error is the answer, and nothing was proposed: those of check and checkLeader, raft.ErrBadConfChange if the change
-// is impossible (checkChange), and those of proposeChange.
+// here. An error is the answer, and nothing was proposed: errors from check and checkLeader, raft.ErrBadConfChange if the change
+// is impossible (checkChange), and errors from proposeChange.
 //
 // A leader can't remove or demote itself: it must transfer leadership first. Otherwise the remaining members might not know
 // that it may leave.

@@ -54,7 +54,7 @@ const maxMerged = 1024
 type Merging struct {
 	Target      uint64
 	TargetEpoch region.Epoch     // at which the target may take over this region
-	Prepared    raftlog.Position // of PrepareMerge
+	Prepared    raftlog.Position // the position of PrepareMerge
 }
 
 // MayBeForgottenBy reports whether target may have taken the source over, and dropped its id from
@@ -66,8 +66,8 @@ func (m *Merging) MayBeForgottenBy(target *region.Region) bool {
 // merging is what a peer knows about merges.
 type merging struct {
 	source        *Merging         // this region is a source; nil if it is not
-	requests      proposalQueue    // of PrepareMerge, which are answered when the merge ends
-	proposed      raftlog.Position // of the last CommitMerge or RollbackMerge that this peer proposed
+	requests      proposalQueue    // the requests for PrepareMerge, which are answered when the merge ends
+	proposed      raftlog.Position // the last CommitMerge or RollbackMerge that this peer proposed
 	postponed     []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
 	awaited       uint64           // that source; 0 if no entry is postponed
 	needsSnapshot bool             // that source is gone

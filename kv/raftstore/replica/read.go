@@ -24,15 +24,15 @@ type pendingReads struct {
 	queued    []uint64
 	requested []readBatch
 	confirmed []readBatch
-	number    uint64 // of the last batch; only grows
-	count     int    // of the reads in all queues
+	number    uint64 // the number of the last batch; only grows
+	count     int    // counts the reads in all queues
 }
 
 // waits reports whether any read is pending.
 func (q *pendingReads) waits() bool { return len(q.queued)+len(q.requested)+len(q.confirmed) > 0 }
 
 // Read requests to read the newest state of the region. If it returns nil, the request with this id is queued, counted in
-// reads.count, and answered by the Work of a later turn. An error is the answer: those of [Replica.check] and
+// reads.count, and answered by the Work of a later turn. An error is the answer: errors from [Replica.check] and
 // [Replica.checkLeader], in this order, and region.BusyError if Limits.MaxReads reads are pending.
 func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	if err := r.check(rc); err != nil {

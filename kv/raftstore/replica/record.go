@@ -61,7 +61,7 @@ func PutRecord(b *engine.Batch, rec *Record) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: regionKey(rec.Region.ID), Value: rec.encode()})
 }
 
-// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt, those of the engine.
+// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt, errors from the engine.
 func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	value, err := s.Get(engine.Meta, appliedKey(id))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -78,7 +78,7 @@ func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	return p, true, nil
 }
 
-// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt, those of the engine.
+// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt, errors from the engine.
 func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	value, err := s.Get(engine.Meta, regionKey(id))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -97,7 +97,7 @@ func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	return rec, true, nil
 }
 
-// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt, those of the engine.
+// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt, errors from the engine.
 func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	it, err := s.Iterator(engine.Meta, engine.IterOptions{Lower: []byte{regionPrefix}, Upper: []byte{regionPrefix + 1}})
 	if err != nil {

@@ -26,7 +26,7 @@ var (
 // methods must be called from one goroutine.
 type Replica struct {
 	cfg   *Config
-	id    uint64 // of the region
+	id    uint64 // the id of the region
 	peer  region.Peer
 	node  *raft.RawNode
 	peers peerCache
@@ -38,7 +38,7 @@ type Replica struct {
 	applied raftlog.Position
 
 	logged   bool   // the log has this region
-	owner    uint64 // of the log, while this peer has no data
+	owner    uint64 // the owner of the log, while this peer has no data
 	leadTerm uint64 // the term in which this peer led in the last turn; 0 if it did not lead
 	tickedAt time.Duration
 	replayTo uint64 // the commit index when the peer was opened
@@ -55,10 +55,10 @@ type Replica struct {
 	silence    silence
 	followers  followers
 	idle       idleness
-	split      raftlog.Position // of the last split, or PrepareMerge, that this peer proposed
+	split      raftlog.Position // the last split, or PrepareMerge, that this peer proposed
 	merge      merging
 	contacts   []contact
-	usedIDs    []uint64 // of the present members, and of the former ones that this peer has seen since its start
+	usedIDs    []uint64 // the present members, and the former ones that this peer has seen since its start
 
 	followerReads followerReads
 
@@ -83,7 +83,7 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 }
 
 // Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
-// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt, those of the log.
+// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt, errors from the log.
 func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	state, _, err := cfg.Log.State(rec.Region.ID)
 	if err != nil {

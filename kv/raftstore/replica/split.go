@@ -34,7 +34,7 @@ var InitialPosition = raftlog.Position{Index: 5, Term: 5}
 // NewRegion is a region that a split creates on this store.
 type NewRegion struct {
 	From     uint64 // the region that was split
-	Record   Record // of the new region's peer on this store
+	Record   Record // the record of the new region's peer on this store
 	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
 }
 

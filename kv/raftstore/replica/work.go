@@ -100,7 +100,7 @@ type View struct {
 	// LeaseUntil is the time, on the clock of store.Store.Handle, until which no other peer can lead; 0 if there is no lease.
 	LeaseUntil time.Duration
 
-	Applied   raftlog.Position // of the data store
+	Applied   raftlog.Position // the applied position of the data store
 	Truncated raftlog.Position // the entry before the first one in the log
 	Last      uint64           // the index of the last entry in the log
 	Committed uint64           // the commit index

@@ -130,7 +130,7 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 func (c Chunk) length() int { return int(binary.LittleEndian.Uint32(c[lengthAt:])) }
 
 // readChunk reads the next chunk of a snapshot file without checking it. Errors: io.EOF after the last one, ErrCorrupt,
-// those of r.
+// errors from r.
 func readChunk(r io.Reader) (Chunk, error) {
 	var header [prefixBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

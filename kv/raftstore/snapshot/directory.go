@@ -45,7 +45,7 @@ type Directory struct {
 }
 
 // OpenDirectory opens the storage in a directory that no other process uses. It creates the directory, whose
-// parent must exist, and removes files that were not committed. Errors are those of the file system.
+// parent must exist, and removes files that were not committed. Errors come from the file system.
 func OpenDirectory(files vfs.FS, path string) (*Directory, error) {
 	d := &Directory{path: path, files: files, writers: map[string]bool{}}
 	if err := d.prepare(); err != nil {

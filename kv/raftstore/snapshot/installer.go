@@ -25,7 +25,7 @@ type Installer struct {
 	file     *bufio.Reader
 	header   Header
 	records  *engine.Batch
-	limit    int // of a batch, in bytes
+	limit    int // the most bytes in a batch
 	verifier verifier
 
 	rest  pairs // the pairs of the current chunk that are in no batch yet

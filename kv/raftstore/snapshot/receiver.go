@@ -21,7 +21,7 @@ type Expected struct {
 	StoreID   uint64
 	RegionID  uint64 // 0: any
 	PeerID    uint64 // 0: any on the store
-	MaxBytes  uint64 // of the whole stream; 0: DefaultMaxBytes
+	MaxBytes  uint64 // bounds the whole stream; 0: DefaultMaxBytes
 }
 
 // Receiver stores a snapshot that arrives chunk by chunk. It may be used by one goroutine.
@@ -30,7 +30,7 @@ type Receiver struct {
 	expected Expected
 
 	verifier verifier
-	name     string // of the file, known after the header
+	name     string // the name of the file, known after the header
 	writer   Writer // nil before the header, after the end and after an error
 	err      error  // the first error, which is permanent
 }
@@ -55,7 +55,7 @@ func (r *Receiver) Name() string { return r.name }
 // and durable, it belongs to the caller, and Accept returns true.
 //
 // After an error the Receiver discards the file, and returns the same error for every further chunk. Errors: ErrCorrupt,
-// ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge, or that of the storage. A chunk after the last
+// ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge, or the error of the storage. A chunk after the last
 // one is ErrOutOfOrder; it doesn't affect the complete file.
 func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 	if r.err == nil {

@@ -16,7 +16,7 @@ type Source struct {
 	header     Header
 	chunkBytes int
 
-	totals totals // of the chunks so far
+	totals totals // sums up the chunks so far
 	family int    // index into snapshotCFs: the one that is being read
 	next   []byte // the key at which reading continues
 	ended  bool
@@ -39,7 +39,7 @@ func (s *Source) Header() Header { return s.header }
 // pairs of the region's range follow, by column family (snapshotCFs) and key; each chunk contains as many pairs
 // as fit, and at least one. The last chunk is the end, with the totals of all chunks before it and the safe point.
 //
-// Other errors: ErrTooLarge for a header beyond its limit, and those of the engine. After an error the stream can't
+// Other errors: ErrTooLarge for a header beyond its limit, and errors from the engine. After an error the stream can't
 // continue.
 func (s *Source) Next() (Chunk, error) {
 	if s.totals.chunks == 0 {

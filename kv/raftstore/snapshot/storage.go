@@ -12,17 +12,17 @@ import (
 // Directory and Memory.
 type Storage interface {
 	// Create starts a file, which gets its name when it is committed. Errors: fs.ErrExist if the name is in use, also by
-	// an uncommitted file; ErrInvalidName; those of the disk.
+	// an uncommitted file; ErrInvalidName; errors from the disk.
 	Create(name string) (Writer, error)
 
-	// Open opens a committed file for reading. Errors: fs.ErrNotExist, ErrInvalidName, those of the disk.
+	// Open opens a committed file for reading. Errors: fs.ErrNotExist, ErrInvalidName, errors from the disk.
 	Open(name string) (io.ReadCloser, error)
 
 	// Remove removes a committed file. It is not an error if there is none. A crash may bring the file back. Errors:
-	// ErrInvalidName, those of the disk; Remove may then be called again.
+	// ErrInvalidName, errors from the disk; Remove may then be called again.
 	Remove(name string) error
 
-	// List returns the names of all committed files in ascending order. Errors are those of the disk.
+	// List returns the names of all committed files in ascending order. Errors come from the disk.
 	List() ([]string, error)
 }
 

@@ -20,7 +20,7 @@ type verifier struct {
 	totals    totals
 	header    Header
 	complete  bool
-	safePoint uint64 // of the end
+	safePoint uint64 // the safe point in the stream's end
 
 	family int    // index into snapshotCFs of the last chunk of pairs
 	last   []byte // the last key of that column family; empty if there was none

@@ -36,7 +36,7 @@ type Write struct {
 // Read requests to read the newest state of a region.
 //
 // When the answer is nil, the engine holds every write that was acknowledged before the Read arrived. The driver takes the engine
-// snapshot while it carries out the Answer. Errors: ClusterError, ErrCancelled, those of package region.
+// snapshot while it carries out the Answer. Errors: ClusterError, ErrCancelled, errors from package region.
 type Read struct {
 	ID uint64
 	RequestContext
@@ -88,14 +88,14 @@ type Applied struct{}
 type LogSynced struct{}
 
 // TransferLeader asks the leader to transfer leadership to another peer. The answer is nil when the transfer has started; Views
-// show whether it succeeds. Errors: those of package region; raft.ErrBadTransfer if To has no vote.
+// show whether it succeeds. Errors: any error from package region; raft.ErrBadTransfer if To has no vote.
 type TransferLeader struct {
 	ID uint64
 	RequestContext
 	To uint64 // a peer id
 }
 
-// ChangePeer asks the leader for a membership change. The answer is nil when the change is applied here. Errors: those of package
+// ChangePeer asks the leader for a membership change. The answer is nil when the change is applied here. Errors: any error from package
 // region; raft.ErrConfChangePending, ErrNoQuorum: retry later; raft.ErrBadConfChange: the change is impossible.
 type ChangePeer struct {
 	ID uint64
@@ -105,7 +105,7 @@ type ChangePeer struct {
 }
 
 // ReplaceVoter asks the leader to promote Learner and demote Voter in one joint change. The answer is nil when the joint configuration
-// is applied here; the region leaves it by itself. Errors: those of ChangePeer.
+// is applied here; the region leaves it by itself. Errors come from ChangePeer.
 type ReplaceVoter struct {
 	ID uint64
 	RequestContext
@@ -113,14 +113,14 @@ type ReplaceVoter struct {
 }
 
 // CheckConsistency asks the leader to make all replicas compute a checksum at the same index (effect Checksum). The answer is nil when
-// the entry is applied here. Errors: those of package region.
+// the entry is applied here. Errors come from package region.
 type CheckConsistency struct {
 	ID uint64
 	RequestContext
 }
 
 // SplitRegion asks the leader to split a region at one or more keys (command.Split). The answer is nil when the split is applied
-// here. Then the new regions exist, but elect their leaders a little later. Errors: those of package region; ErrBadSplit.
+// here. Then the new regions exist, but elect their leaders a little later. Errors: any error from package region; ErrBadSplit.
 type SplitRegion struct {
 	ID uint64
 	RequestContext
@@ -129,7 +129,7 @@ type SplitRegion struct {
 
 // MergeRegion asks the leader to merge a region into its neighbour Target, which needs peers on the same stores. The answer comes when
 // the merge has ended here: nil if Target has taken over the region; region.EpochNotMatchError if it was rolled back, because Target
-// has changed. Until then the region serves nothing. Other errors: those of package region, with BusyError if a peer lacks entries
+// has changed. Until then the region serves nothing. Other errors: any error from package region, with BusyError if a peer lacks entries
 // (retry later); ErrBadMerge.
 type MergeRegion struct {
 	ID uint64

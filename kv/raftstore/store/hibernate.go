@@ -24,7 +24,7 @@ type remoteStore struct {
 	storeID     uint64
 	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
 	leaders     int    // leaders there whose followers hibernate here
-	incarnation uint64 // of that store, from the last append of these leaders
+	incarnation uint64 // the incarnation of that store, from the last append of these leaders
 	silent      int    // ticks since its last sign of life
 
 	// Only for followers.go.

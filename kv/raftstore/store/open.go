@@ -15,7 +15,7 @@ import (
 
 // Open opens a store from its disks, without writing. Everything that was acknowledged is there: entries that the data store
 // lacks are applied again, and accepted snapshots are installed. Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt,
-// those of the engine. The text names the region.
+// errors from the engine. The text names the region.
 func Open(cfg Config) (*Store, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = 100 * time.Millisecond

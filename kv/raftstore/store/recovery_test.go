@@ -358,7 +358,7 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 				assert.NotEqual(t, leased.Installs, s.View().Installs)
 			}
 		}
-		if bySnapshot { // of the left part, before the old leader has had another turn
+		if bySnapshot { // the left part comes by a snapshot, before the old leader has had another turn
 			left := leased.Region
 			left.Epoch.Version, left.Range.End = 2, []byte("g")
 			header := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1), To: leased.Peer, Region: left,

@@ -46,7 +46,7 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 func (sl *slot) pending() bool { return sl.state == creating || sl.state == waiting }
 
 // addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the turn's write (createLog), and publishes
-// the regions (Work.Views). They are in the state creating afterwards. Errors: ErrCorrupt if one of them exists; those of createLog.
+// the regions (Work.Views). They are in the state creating afterwards. Errors: ErrCorrupt if one of them exists; errors from createLog.
 func (s *Store) addCreated(w *replica.Work) error {
 	s.turn.created = w.Created
 	for i := range w.Created {

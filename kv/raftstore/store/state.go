@@ -69,7 +69,7 @@ type slot struct {
 	state    peerState
 	peer     *peer  // while it runs; otherwise nil
 	removed  uint64 // peers with ids up to this one were removed from the region, and never run again
-	token    uint64 // of the last sync of the data that started before the peer was destroyed
+	token    uint64 // names the last sync of the data that started before the peer was destroyed
 }
 
 // slots has the slot of every region that this store has ever known.
@@ -139,7 +139,7 @@ func (s *Store) superseded(regionID, peerID uint64) bool {
 // rangeChange says that keys have got another owner on this store, or none, and that a crash may still undo it.
 type rangeChange struct {
 	keys  region.Range
-	token uint64 // of the last sync of the data that started before the change; the next one makes it durable
+	token uint64 // names the last sync of the data that started before the change; the next one makes it durable
 }
 
 // rangeChanged records a change of the current turn.

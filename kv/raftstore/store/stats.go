@@ -8,7 +8,7 @@ import "tinykv/kv/raftstore/replica"
 type Stats struct {
 	Events    uint64 // passed to Handle
 	Turns     uint64 // with effects
-	Proposals uint64 // of clients, accepted by raft
+	Proposals uint64 // the clients' proposals that raft has accepted
 	Reads     uint64 // accepted
 
 	MessagesSent     uint64

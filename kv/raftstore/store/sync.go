@@ -8,7 +8,7 @@ package store
 //	   ▲                                                                                │
 //	   └──── peers that need another sync, or came while one was running ◄──────────────┘
 type dataSync struct {
-	token   uint64 // of the last sync that has started
+	token   uint64 // names the last sync that has started
 	wanted  uint64 // a sync with this token must start, for a change of a peer's state
 	running bool
 	covered []coveredPeer // what the running sync makes durable

@@ -106,7 +106,7 @@ func (x *transfer) count(to *Transfers, err error) {
 // SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when the snapshot is durable
 // there. It waits for a free slot (Options.SnapshotSends), for a backoff if the store refused the last snapshot, and for the
 // shared rate limit. After an error the store keeps nothing. The caller closes source.
-// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, those of ctx, of source and of the network.
+// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, errors from ctx, of source and of the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)

@@ -37,9 +37,9 @@ type Dropped struct {
 
 // Refused counts streams of other stores that this store ended.
 type Refused struct {
-	Cluster      uint64 // of another cluster
+	Cluster      uint64 // came from another cluster
 	Store        uint64 // meant for another store, or without a valid sender
-	Version      uint64 // of another version of the protocol
+	Version      uint64 // had another version of the protocol
 	Malformed    uint64 // an invalid frame or chunk
 	HelloTimeout uint64 // no hello within the timeout
 	TooMany      uint64 // above the limit of streams
@@ -51,7 +51,7 @@ type Transfers struct {
 	Done    uint64 // complete and durable at the receiver
 	Failed  uint64 // cancelled, refused or lost
 	Busy    uint64 // refused because of too many at once; not in Failed
-	Chunks  uint64 // of all snapshots
-	Bytes   uint64 // of the chunks
+	Chunks  uint64 // the chunks of all snapshots
+	Bytes   uint64 // the size of the chunks
 	Ongoing uint64 // at present
 }

@@ -55,7 +55,7 @@ type Options struct {
 	Removed            func(store uint64) bool // reports whether the streams of a store must be refused; default: never
 	Network            Network                 // default: gRPC
 	Log                *slog.Logger
-	Seed               uint64 // of the jitter of backoffs
+	Seed               uint64 // seeds the jitter of backoffs
 
 	QueueMessages int // queued for one store; default 8192
 	QueueBytes    int // queued for one store; default 16 MiB
@@ -63,11 +63,11 @@ type Options struct {
 
 	MinBackoff     time.Duration // after the first failure; default 20 ms
 	MaxBackoff     time.Duration // after many failures; default 1 s
-	ConnectTimeout time.Duration // of one attempt; default 3 s
+	ConnectTimeout time.Duration // bounds one attempt; default 3 s
 	HelloTimeout   time.Duration // for the first message of a stream from another store; default 10 s
 	IdleTimeout    time.Duration // after which a stream without messages is closed; default 1 min
 
-	SnapshotBytesPerSecond int           // of all snapshots together; default 100 MiB
+	SnapshotBytesPerSecond int           // the rate of all snapshots together; default 100 MiB
 	SnapshotSends          int           // at once, at most half of them to one store; default 4
 	SnapshotReceives       int           // at once, at most half of them from one store; default 4
 	SnapshotStallTimeout   time.Duration // between two chunks; default 30 s
@@ -91,8 +91,8 @@ type Transport struct {
 	log       *slog.Logger
 	warnings  *rateLimitedLog
 	limiter   *rate.Limiter
-	sending   *slots        // of outbound snapshots
-	receiving *slots        // of inbound snapshots
+	sending   *slots        // for outbound snapshots
+	receiving *slots        // for inbound snapshots
 	reporter  chan struct{} // signals that unreachable has stores; capacity 1
 
 	ctx     context.Context // ends with Close
@@ -104,7 +104,7 @@ type Transport struct {
 	peers            map[uint64]*peer
 	sessions         map[uint64]*session         // the stream from each store
 	transfers        map[*transfer]bool          // snapshots in either direction
-	snapshotBackoffs map[uint64]*snapshotBackoff // of stores that refused their last snapshot
+	snapshotBackoffs map[uint64]*snapshotBackoff // for stores that refused their last snapshot
 	cut              map[uint64]bool
 	inbound          int      // streams from other stores, including those without a hello
 	unreachable      []uint64 // stores for the next calls of Unreachable

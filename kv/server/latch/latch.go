@@ -46,7 +46,7 @@ type request struct {
 func New() *Table { return &Table{keys: map[string][]*request{}} }
 
 // Shared latches keys against exclusive holders. The caller must not change the keys before it calls release, once, when
-// its write is done or given up. Error: that of ctx, if it ends first; then nothing is latched.
+// its write is done or given up. Error: the error of ctx, if it ends first; then nothing is latched.
 func (t *Table) Shared(ctx context.Context, keys ...[]byte) (release func(), err error) {
 	return t.acquire(ctx, &request{keys: keys})
 }

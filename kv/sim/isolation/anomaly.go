@@ -14,7 +14,7 @@ type Anomaly struct {
 	Allowed      bool // under snapshot isolation
 	Explanation  string
 	Transactions []Transaction // that are involved
-	Dependencies []string      // of a cycle, one for each transaction: why it comes before the next one
+	Dependencies []string      // the edges of a cycle, one for each transaction: why it comes before the next one
 }
 
 // String returns the anomaly as several lines of text.

@@ -18,7 +18,7 @@ type database struct {
 	visible         func(reader *Transaction, r record) bool // replaces inSnapshot
 	timestamp       func(r record) int64                     // orders the versions of a key; replaces the time of the commit
 	ignoreConflicts bool
-	flipBits        int // of each stored value
+	flipBits        int // so many bits of each stored value are flipped
 
 	records []record
 }

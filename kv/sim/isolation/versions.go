@@ -23,7 +23,7 @@ type checker struct {
 type keyVersions struct {
 	list   bool
 	writes map[int]write // by value
-	reads  []read        // of committed transactions, without their own writes
+	reads  []read        // the reads of committed transactions, without their own writes
 }
 
 type write struct {

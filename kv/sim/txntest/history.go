@@ -103,7 +103,7 @@ func (h *history) checkError(command string, err error) {
 	h.fail("errors", "%s: %v", command, err)
 }
 
-// recordCommits adds the write records of a batch to the history, after the batch was written. Errors: those of the engine.
+// recordCommits adds the write records of a batch to the history, after the batch was written. Errors come from the engine.
 func (s *simulation) recordCommits(batch *engine.Batch) error {
 	snap, err := s.engine.Snapshot()
 	if err != nil {

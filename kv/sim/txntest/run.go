@@ -51,7 +51,7 @@ type simulation struct {
 	events []event // by time
 
 	lastTS    uint64 // that the scheduler has allocated
-	safePoint uint64 // of the scheduler
+	safePoint uint64 // the safe point of the scheduler
 	collected uint64 // the highest safe point to which a store has collected
 
 	engine  engine.Engine

@@ -29,7 +29,7 @@ type store struct {
 
 func newStore() *store { return &store{waits: lockwait.NewTable()} }
 
-// Errors beyond those of package txn.
+// Errors beyond the errors of package txn.
 var (
 	errLost   = fmt.Errorf("no response: %w", context.DeadlineExceeded)
 	errStale  = errors.New("the region has changed")
@@ -126,7 +126,7 @@ type command struct {
 type request struct {
 	command
 	to      *region
-	version uint64                      // of the region, as the client knew it
+	version uint64                      // the version of the region, as the client knew it
 	respond func(result any, err error) // is called for each response that reaches the client
 }
 

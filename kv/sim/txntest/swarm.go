@@ -13,7 +13,7 @@ type swarm struct {
 	repeated     int // the network delivers it again
 	failed       int // a store or the scheduler returns an unrelated error, without an effect
 	impatient    int // it doesn't wait for a lock in the store
-	fallback     int // of prewrites: the store can't meet the limit of a fast commit
+	fallback     int // the rate of prewrites whose store can't meet the limit of a fast commit
 
 	// Percentages of transactions.
 	abandoned   int // its client leaves the locks to others after the end

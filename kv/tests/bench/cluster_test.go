@@ -26,7 +26,7 @@ const (
 
 // system is a cluster of three replicas: our stores, or etcd.
 type system struct {
-	pids     []int // of all its processes
+	pids     []int // the ids of all its processes
 	put      func(c int, key, value []byte) error
 	get      func(c int, key []byte) error // linearizable
 	getStale func(c int, key []byte) error // reads one member's local state; nil if not supported

@@ -37,7 +37,7 @@ var deaths = []struct {
 }
 
 func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
-	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // of pessimistic locks, in milliseconds
+	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // the lifetime of pessimistic locks, in milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
 	cluster := startCluster(t)
 	dying, store := transactional(t, cluster.Scheduler), transactional(t, cluster.Scheduler)

@@ -27,7 +27,7 @@ type fakeScheduler struct {
 
 	url      string
 	leader   atomic.Uint64
-	methods  chan string // of the requests
+	methods  chan string // the methods of the requests
 	statuses []string    // addresses
 }
 

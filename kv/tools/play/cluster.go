@@ -31,10 +31,10 @@ type Config struct {
 	Standalone   bool             // one store without replicas, whose process has the scheduler; Stores is 1
 	Program      launcher.Program // kv
 	TickInterval time.Duration
-	Balance      balance.Options // of the scheduler
-	Flags        []string        // of "kv serve", for all stores
+	Balance      balance.Options // the options of the scheduler
+	Flags        []string        // the flags of "kv serve", for all stores
 
-	PreferredAddr string // of the scheduler; if it is empty or in use, any free one
+	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
 
 // Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of one line.
@@ -51,7 +51,7 @@ type Cluster struct {
 // store is a store, also while its process is dead.
 type store struct {
 	id           uint64
-	name         string // of its directory and its log
+	name         string // the name of its directory and its log
 	addr, status *launcher.Address
 	program      launcher.Program
 	flags        []string          // beside those of all stores

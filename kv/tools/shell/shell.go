@@ -85,7 +85,7 @@ type Options struct {
 	Out     io.Writer     // results
 	Err     io.Writer     // errors
 	JSON    bool          // results as one line of JSON each
-	Timeout time.Duration // of one command; 0: the client's timeout
+	Timeout time.Duration // bounds one command; 0: the client's timeout
 }
 
 // Shell runs commands. Only one goroutine may use it.

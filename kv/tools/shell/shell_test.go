@@ -31,7 +31,7 @@ type memoryCluster struct {
 	api    scheduler.API
 
 	commands  []string // on regions
-	splitKeys [][]byte // of the last split
+	splitKeys [][]byte // the keys of the last split
 }
 
 func newMemoryCluster() *memoryCluster {

@@ -25,7 +25,7 @@ type session struct {
 	db   *sql.DB
 	conn *sql.Conn     // nil before the first statement, and after the connection has broken
 	id   atomic.Uint64 // the connection's id
-	last lastPacket    // of the connection
+	last lastPacket    // the last packet of the connection
 
 	running chan outcome // nil if no statement was started
 	abandon context.CancelFunc

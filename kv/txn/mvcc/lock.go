@@ -29,7 +29,7 @@ type Lock struct {
 	// ShortValue is the value to put, or nil if that is in the default column family. An empty value is not nil.
 	ShortValue []byte
 
-	ForUpdateTS uint64 // of a pessimistic transaction: the key had no newer version at this timestamp; 0 for an optimistic one
+	ForUpdateTS uint64 // the key had no newer version at this timestamp; 0 in an optimistic transaction
 	TxnSize     uint64 // number of keys that the transaction locks in this region, a hint for clients that resolve its locks
 	MinCommitTS uint64 // the transaction must not commit below it; 0 is no limit
 	LastChange  LastChange
@@ -50,7 +50,7 @@ func DeleteLock(b *engine.Batch, key Key) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Lock, Key: key})
 }
 
-// Lock returns the lock of a key, or nil if it has none. Errors: those of the snapshot, engine.ErrCorrupt.
+// Lock returns the lock of a key, or nil if it has none. Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) Lock(key Key) (*Lock, error) {
 	stored, err := r.snapshot.Get(engine.Lock, key)
 	if errors.Is(err, engine.ErrNotFound) {

@@ -99,7 +99,7 @@ func (v Version) before() (ts uint64, more bool) {
 	return v.CommitTS - 1, v.CommitTS > 0
 }
 
-// Value returns the value of a put, which belongs to the caller. Errors: those of the snapshot; engine.ErrCorrupt, also if the
+// Value returns the value of a put, which belongs to the caller. Errors: any error from the snapshot; engine.ErrCorrupt, also if the
 // value is missing.
 func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 	if v.ShortValue != nil {
@@ -109,7 +109,7 @@ func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 }
 
 // LongValue returns the value that the transaction with this start timestamp has put into the default column family. Errors:
-// those of Value.
+// errors from Value.
 func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	value, err := r.snapshot.Get(engine.Default, key.At(startTS))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -120,7 +120,7 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 
 // LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is that of the newest put or delete at
 // or below ts, or 0 if there is none. Records is an estimate of at least 1. The result holds only if the key gets no version
-// below ts afterwards. Errors: those of the snapshot, engine.ErrCorrupt.
+// below ts afterwards. Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)
 	switch {
@@ -187,7 +187,7 @@ func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uin
 	return Unknown, 0, it.Err()
 }
 
-// At returns the write record that is stored at exactly this timestamp. Errors: those of the snapshot, engine.ErrCorrupt.
+// At returns the write record that is stored at exactly this timestamp. Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) At(key Key, ts uint64) (version Version, found bool, err error) {
 	stored, err := r.snapshot.Get(engine.Write, key.At(ts))
 	if errors.Is(err, engine.ErrNotFound) {

@@ -17,8 +17,8 @@ const (
 	KindPut         Kind = 'P' // sets the key to a value
 	KindDelete      Kind = 'D' // removes the key
 	KindLock        Kind = 'L' // changes nothing, but conflicts with other transactions
-	KindPessimistic Kind = 'S' // of locks only: the transaction will decide later what to do with the key
-	KindRollback    Kind = 'R' // of write records only: the transaction was rolled back
+	KindPessimistic Kind = 'S' // only in locks: the transaction will decide later what to do with the key
+	KindRollback    Kind = 'R' // only in write records: the transaction was rolled back
 )
 
 // String returns the name of the kind.

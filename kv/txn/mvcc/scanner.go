@@ -36,11 +36,11 @@ type Scanner struct {
 	reader  *Reader // for long values, and for keys with many versions
 	writes  engine.Iterator
 	locks   engine.Iterator
-	target  []byte // of forwardTo, reused
+	target  []byte // the buffer of forwardTo, reused
 	err     error
 }
 
-// NewScanner returns a scanner before its first entry. Errors: those of the snapshot.
+// NewScanner returns a scanner before its first entry. Errors come from the snapshot.
 func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error) {
 	bounds := engine.IterOptions{Lower: options.Lower, Upper: options.Upper}
 	locks, err := snapshot.Iterator(engine.Lock, bounds)

@@ -10,7 +10,7 @@ import (
 
 // WalkLocks calls visit for each locked key with lower <= key < upper, in order, until visit returns false or an error. An empty
 // bound is no bound. Key and lock belong to visit.
-// Errors: that of visit, those of the snapshot, engine.ErrCorrupt.
+// Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock) (more bool, err error)) error {
 	return walk(snapshot, engine.Lock, lower, upper, func(it engine.Iterator) (bool, error) {
 		lock, err := decodeLock(it.Value())
@@ -23,7 +23,7 @@ func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock
 
 // WalkVersions calls visit for each write record of the keys with lower <= key < upper, the newest of a key first, until visit
 // returns false or an error. An empty bound is no bound. The key is valid only during the call.
-// Errors: that of visit, those of the snapshot, engine.ErrCorrupt.
+// Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Version) (more bool, err error)) error {
 	return walk(snapshot, engine.Write, lower, upper, func(it engine.Iterator) (bool, error) {
 		key, _, err := splitVersion(it.Key())

@@ -25,7 +25,7 @@ type Write struct {
 	// back. Both records would have the same key, so this one stands for both.
 	OverlappedRollback bool
 
-	LastChange LastChange // of a lock or rollback
+	LastChange LastChange // set in the record of a lock or a rollback
 }
 
 // Version is a write record with the timestamp at which it is stored.

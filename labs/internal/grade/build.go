@@ -30,7 +30,7 @@ import (
 
 const (
 	buildTimeout       = 15 * time.Minute // a cold cache on a slow machine takes several minutes
-	buildMessageBytes  = 8 << 10          // of the compiler's messages
+	buildMessageBytes  = 8 << 10          // bounds the compiler's messages
 	buildWaitDelay     = 10 * time.Second // for output after the go command has ended
 	ldflags            = "-ldflags=-w"    // without debug information linking takes half the time, and stack traces do not need it
 	missingGoExplained = "run the go command: %w: put the go command into PATH (https://go.dev/doc/install)"

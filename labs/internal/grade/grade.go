@@ -31,7 +31,7 @@ type TestResult struct {
 	Message           string        // why it did not pass, without stack dumps; empty if it passed
 	Unimplemented     []string      // the stubs that it called: "snapshot.Get in kv/engine/badger/snapshot.go"
 	Output            string        // what the test printed, shortened
-	Duration          time.Duration // of the test's process
+	Duration          time.Duration // the running time of the test's process
 	Delayed           time.Duration // the part of Duration in which it waited for a processor or the disk
 	Starved           bool          // it was stopped by the wall clock, before it had used up its own time
 	Replay            string        // a command that runs this test alone

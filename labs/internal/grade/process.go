@@ -27,7 +27,7 @@ import (
 const (
 	memoryPoll     = 25 * time.Millisecond // between two checks of a process's memory: at 2 GB/s it can exceed the limit by 50 MB
 	groupPollEvery = 8                     // the whole group is checked less often, because that costs more
-	maxFileSize    = 1 << 30               // of one file that a test writes
+	maxFileSize    = 1 << 30               // bounds each file that a test writes
 	maxProcesses   = 256                   // in a group; tests need fewer than ten
 	quitGrace      = 5 * time.Second       // for a process to print its goroutines after a timeout; a healthy process needs 10 ms
 	outputGrace    = 5 * time.Second       // for the rest of the output, if a process that can't be killed keeps it open

@@ -18,8 +18,8 @@ import (
 
 // Limits of a submission. Larger files are ignored with a notice.
 const (
-	maxFileBytes = 1 << 20  // of a Go file
-	maxTreeBytes = 32 << 20 // of all Go files together
+	maxFileBytes = 1 << 20  // bounds one Go file
+	maxTreeBytes = 32 << 20 // bounds all Go files together
 	maxEntries   = 50_000   // files and directories
 	maxDepth     = 20       // nested directories
 )

@@ -11,7 +11,7 @@ var (
 )
 
 // Fold returns a handout without its answers. In place of the hints it lists their questions, with the command that shows one.
-// Errors are those of Parse.
+// Errors come from Parse.
 func Fold(stage, handout string) (string, error) {
 	all, err := Parse(stage, handout)
 	if err != nil {

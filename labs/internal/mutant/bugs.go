@@ -23,7 +23,7 @@ type Bug struct {
 	Entry
 	Package string   `toml:"package"` // such as "./kv/sim"
 	Test    string   `toml:"test"`    // a pattern for go test -run
-	Flags   []string `toml:"flags"`   // of the test program, such as the number of seeds
+	Flags   []string `toml:"flags"`   // the flags of the test program, such as the number of seeds
 }
 
 // LoadBugs reads and checks the files of labs/bugs. It doesn't check that the edits fit the reference.
@@ -57,7 +57,7 @@ func LoadBugs(root string) (bugs []Bug, err error) {
 type Finding struct {
 	Found   bool
 	Seed    string        // the first one that the failure names; "" if it names none
-	CPU     time.Duration // of the test, without its build
+	CPU     time.Duration // the processor time of the test, without its build
 	Message string        // the output from the failure on
 }
 

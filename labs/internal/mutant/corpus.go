@@ -30,10 +30,10 @@ type Entry struct {
 	Kind        Kind           `toml:"-"`
 	Stage       string         `toml:"-"`
 	Name        string         `toml:"name"`
-	Bug         string         `toml:"bug"`         // of a mutant: what is wrong
-	Consequence string         `toml:"consequence"` // of a mutant: what it does to the system
-	Survives    string         `toml:"survives"`    // of a mutant that no test can kill: the reason
-	Why         string         `toml:"why"`         // of a variant: why it is correct
+	Bug         string         `toml:"bug"`         // in a mutant: what is wrong
+	Consequence string         `toml:"consequence"` // in a mutant: what it does to the system
+	Survives    string         `toml:"survives"`    // in a mutant that no test can kill: the reason
+	Why         string         `toml:"why"`         // in a variant: why it is correct
 	Edits       []overlay.Edit `toml:"edit"`
 
 	mechanical bool // see Mechanical

@@ -33,10 +33,10 @@ type Result struct {
 	Entry    Entry
 	Status   Status
 	Test     string        // the first test that failed
-	Outcome  grade.Outcome // of Test
+	Outcome  grade.Outcome // the outcome of Test
 	Others   []string      // with Options.All: the other tests that failed
-	Message  string        // of Test, or why the entry is broken or was not run
-	Duration time.Duration // of the build and the tests
+	Message  string        // the message of Test, or why the entry is broken or was not run
+	Duration time.Duration // the time of the build and the tests
 }
 
 // Good reports whether the status is the desired one: a mutant was killed or has a reason to survive, a variant was
@@ -55,9 +55,9 @@ func (r Result) Good() bool {
 
 // Options describe a run.
 type Options struct {
-	Root    string // of the reference
+	Root    string // the root folder of the reference
 	Stage   course.Stage
-	Entries []Entry // of Stage
+	Entries []Entry // the entries of Stage
 	// All runs all tests of each entry, not only until the first fails.
 	All  bool
 	Jobs int // entries at a time; default 2

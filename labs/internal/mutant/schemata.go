@@ -172,7 +172,7 @@ type source struct {
 	file      *ast.File
 	content   []byte
 	functions map[string]*ast.FuncDecl // by name: "Open", or "snapshot.Get"
-	names     []string                 // of the functions, in order
+	names     []string                 // the names of the functions, in order
 	rest      string                   // the text of all other declarations
 }
 

@@ -22,7 +22,7 @@ import (
 
 // block is a fenced block of a handout.
 type block struct {
-	line int    // of its first line of text
+	line int    // the number of its first line of text
 	info string // the text after the fence: "sh", "sh fails", "go"
 	text string
 }

@@ -75,7 +75,7 @@ type prover struct {
 	dir  string // the temporary directory that contains root
 	cgo  bool   // there is a C compiler
 
-	playground *playground // of checkPlay; nil before its first stage
+	playground *playground // for checkPlay; nil before its first stage
 
 	// Caches: the starters of two stages have most files in common.
 	stubs  map[string]overlay.Files // by stage

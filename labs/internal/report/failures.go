@@ -21,7 +21,7 @@ const (
 	// otherLines is what a stage needs beside a message and the names: the heading, two counts, the
 	// failure's row, its commands and its file.
 	otherLines   = 7
-	namesColumns = 100 // of a list of names, unless the terminal is wider
+	namesColumns = 100 // the width of a list of names, unless the terminal is wider
 )
 
 func hasFailed(t grade.TestResult) bool {

@@ -18,9 +18,9 @@ import (
 const (
 	liveEvery   = 100 * time.Millisecond // between two updates of the last line
 	liveColumns = 78                     // the default width of a terminal
-	maxColumns  = 400                    // of a line of a message
+	maxColumns  = 400                    // bounds a line of a message
 	margin      = "      "               // before the lines below a row
-	buildLines  = 20                     // of the compiler's messages
+	buildLines  = 20                     // bounds the compiler's messages
 	// widths of the mark and of the points in a row
 	markColumns, pointsColumns = 4, 8
 	clearLine                  = "\r\x1b[2K"

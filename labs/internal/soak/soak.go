@@ -44,10 +44,10 @@ type Failure struct {
 type Options struct {
 	Tests       []course.Test
 	First       uint64        // the first seed; default 1
-	Seeds       uint64        // of each test; 0: no limit
+	Seeds       uint64        // for each test; 0: no limit
 	For         time.Duration // begin no span after this time; 0: no limit
 	Jobs        int           // spans at a time; default 2
-	MaxFailures int           // of a test before it is given up; default 5
+	MaxFailures int           // a test is given up after so many failures; default 5
 
 	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in a process of its own
 	// Failed is called with each failure, Progress after each span. Calls do not overlap. Both may be nil.

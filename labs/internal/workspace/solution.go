@@ -110,7 +110,7 @@ type Solution struct {
 	Changes overlay.Files // the files of the stages that still differ from the reference
 
 	tree *Tree
-	name string // of the backup
+	name string // the name of the backup
 }
 
 // Solution returns the changes that solve the stages. Write applies them.

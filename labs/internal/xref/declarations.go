@@ -28,7 +28,7 @@ type Declarations struct {
 	tree      overlay.Files
 	module    string // the path in go.mod
 	dirs      map[string]bool
-	bases     map[string]bool            // of files, without directory
+	bases     map[string]bool            // the names of files, without directory
 	packages  map[string]map[string]bool // by package: its top-level names
 	members   map[string]map[string]bool // by type: its methods and fields
 	all       map[string]bool            // the names of declarations, methods and fields, without package and type

@@ -20,7 +20,7 @@ import (
 // mention is one occurrence of the old name.
 type mention struct {
 	file   string
-	text   []byte // of the file
+	text   []byte // the contents of the file
 	offset int
 	kind   kind
 }

@@ -36,7 +36,7 @@ type storePlayer struct {
 	*storetest.Cluster
 	scheduler
 	showLogs bool
-	options  map[string]string // of the command cluster
+	options  map[string]string // the options of the command cluster
 	cut      uint64
 	delayed  []replica.Message
 	syncs    map[uint64]int

@@ -24,13 +24,13 @@ import (
 )
 
 const (
-	storeCPU   study.Metric = "CPU µs/op"         // of all stores
-	busiestCPU study.Metric = "busiest CPU µs/op" // of the store that uses most
+	storeCPU   study.Metric = "CPU µs/op"         // the time of all stores
+	busiestCPU study.Metric = "busiest CPU µs/op" // the time of the store that uses most
 
 	warmUp      = time.Second
 	idleWarmUp  = 6 * time.Second // until idle regions hibernate
 	measureTime = 3 * time.Second
-	timeLimit   = 3 * time.Minute // of one side, with the start of the cluster
+	timeLimit   = 3 * time.Minute // bounds one side, with the start of the cluster
 )
 
 // serveFlags returns the flags of kv serve for a workload.

@@ -187,7 +187,7 @@ func (p *placement) crowding(s, without *store) (n int) {
 type move struct {
 	from, to *store
 	apart    int     // by how much its crowding falls
-	ratio    float64 // of the loads of from and to afterwards
+	ratio    float64 // the ratio of the loads of from and to afterwards
 }
 
 func (p *placement) move(from, to *store) move {

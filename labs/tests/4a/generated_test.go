@@ -95,7 +95,7 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 // record is a write record of the model.
 type record struct {
 	mvcc.Version
-	value   []byte // of a put
+	value   []byte // the value of a put
 	damaged bool
 }
 

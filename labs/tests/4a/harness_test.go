@@ -46,8 +46,8 @@ var (
 type harness struct {
 	explain.History
 	engine engine.Engine
-	disk   *spy.Snapshot // of the reader; nil before the first read
-	reader *mvcc.Reader  // of everything that was stored before the first read
+	disk   *spy.Snapshot // the snapshot of the reader; nil before the first read
+	reader *mvcc.Reader  // reads everything that was stored before the first read
 }
 
 func newHarness(t testing.TB, rule explain.Rule) *harness {

@@ -72,7 +72,7 @@ type adversary struct {
 	async, onePhase       bool     // are still possible
 	unanswered            bool
 	mustFence             bool   // checkWait has to stop the copy of an unanswered prewrite
-	firstTS               uint64 // of a fast commit
+	firstTS               uint64 // the first timestamp of a fast commit
 	minCommitTS, commitTS uint64
 	prewritten            bool // a part is
 	allPrewritten         bool
@@ -369,7 +369,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	if err == nil && slices.ContainsFunc(a.met, a.forbidsWait) {
 		a.mustFence = a.unanswered && (a.async || a.onePhase)
 		if !a.mustFence {
-			a.failure = &txn.WriteConflictError{} // of checkWait
+			a.failure = &txn.WriteConflictError{} // the error of checkWait
 		}
 	}
 	return result, err
@@ -393,7 +393,7 @@ func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint
 		return txn.SecondaryStatus{Locks: []*txn.KeyIsLockedError{{Key: keys[0]}}}, nil
 	}
 	a.Logf("  -> rolled back")
-	a.failure = &txn.WriteConflictError{} // of checkWait
+	a.failure = &txn.WriteConflictError{} // the error of checkWait
 	return txn.SecondaryStatus{}, nil
 }
 

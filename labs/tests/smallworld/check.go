@@ -18,7 +18,7 @@ const (
 
 // history is what the third client reads.
 type history struct {
-	versions [len(allKeys)][]version // of each key, the oldest first
+	versions [len(allKeys)][]version // the versions of each key, the oldest first
 	err      error
 }
 

@@ -18,14 +18,14 @@ var (
 // Snapshot observes its readers.
 type Snapshot struct {
 	engine.Snapshot
-	Moves  int  // of its iterators
+	Moves  int  // the moves of its iterators
 	FailAt int  // the number of the read at which the disk fails: a move, a Get, or the opening of an iterator; 0: it doesn't
 	Once   bool // the disk works again after that read
 	Failed bool // that read has happened
 	Open   int  // iterators that were not closed
 
 	reads int
-	err   error // of all further reads
+	err   error // the error of all further reads
 }
 
 // read counts a read and returns its error.

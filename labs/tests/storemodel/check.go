@@ -35,11 +35,11 @@ type node struct {
 	records, durableRecords, syncingRecords map[uint64]record
 	owners                                  []*state // the state of each key that the data store has; nil if it has none
 
-	files, oldFiles []string // of snapshots that it doesn't install: at the time filesAt, and before
+	files, oldFiles []string // the snapshots that it doesn't install: at the time filesAt, and before
 	filesAt         time.Duration
 
 	promised map[uint64]promise
-	sent     map[uint64]raftlog.Position // of the last split or PrepareMerge that it has sent
+	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that it has sent
 	gone     map[uint64]uint64           // peers up to this id are destroyed
 }
 
@@ -52,7 +52,7 @@ type record struct {
 type promise struct {
 	peer              region.Peer
 	term, vote, acked uint64
-	round             uint64 // of heartbeats: the newest one that it has begun or confirmed
+	round             uint64 // the newest round of heartbeats that it has begun or confirmed
 }
 
 // destroyed reports whether a view is the last one of its peer.

@@ -35,7 +35,7 @@ type state struct {
 	region.Region
 	conf     raft.ConfState
 	merging  *replica.Merging
-	keys     []string // of the whole case, ascending
+	keys     []string // the keys of the whole case, ascending
 	data     []cell   // only the keys of the region count; states share it and versions
 	versions versions
 

@@ -19,7 +19,7 @@ type size struct {
 	keys     int // more in the first region
 	regions  int
 	stores   int // if it is not drawn; a single store gets no message that starts a turn
-	steps    int // of the script, if it must be shorter than largeSteps
+	steps    int // the length of the script, if it must be shorter than largeSteps
 }
 
 // largeSteps is the length of a large script, whose steps do much more than those of a small one.

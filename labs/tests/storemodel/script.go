@@ -83,7 +83,7 @@ type world struct {
 	script Script
 	cfg    store.Config
 	size   size
-	keys   []string // of all writes and splits, ascending
+	keys   []string // the keys of all writes and splits, ascending
 	nodes  []*node
 	cuts   []link
 	serial uint64 // numbers values, starts, regions and peers
@@ -96,7 +96,7 @@ type world struct {
 	region *history
 
 	regions  map[uint64]*history
-	ids      []uint64 // of all regions, ascending
+	ids      []uint64 // the ids of all regions, ascending
 	writes   map[string]*write
 	requests map[uint64]*request
 	open     []*request // see pending

@@ -66,7 +66,7 @@ type outcome struct {
 	err           error
 	diskFailed    bool
 	before, after state
-	reader        *mvcc.Reader // of before
+	reader        *mvcc.Reader // reads the state before
 }
 
 func newStore(c *explain.Case, rules Rules) *store {

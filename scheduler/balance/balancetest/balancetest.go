@@ -48,7 +48,7 @@ type Simulation struct {
 	caughtUp map[uint64]int64  // when a learner has the data, by peer
 
 	Moves     int // replicas added
-	Transfers int // of leaders
+	Transfers int // counts transfers of leadership
 	Returns   int // replicas added on a store that the region has left
 	left      map[placement]bool
 }

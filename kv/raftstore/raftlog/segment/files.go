@@ -39,7 +39,7 @@ type files struct {
 
 	syncMu   sync.Mutex // is held while a block is written; guards the next six fields
 	active   uint32
-	file     vfs.File // of the active segment
+	file     vfs.File // the file of the active segment
 	fileSize int
 	unused   []byte            // memory for a later block
 	empty    [headerBytes]byte // memory for confirm
@@ -47,7 +47,7 @@ type files struct {
 
 	blockMu sync.Mutex // guards all below; lock syncMu first
 	block   []byte     // the next block, or empty
-	offset  int        // of that block
+	offset  int        // the offset of that block
 }
 
 func (f *files) path(segment uint32) string {

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	headerBytes = 16 // of a block
-	lengthBytes = 4  // of a record
+	headerBytes = 16 // the header of a block
+	lengthBytes = 4  // the length of a record
 )
 
 // The kinds of records.

@@ -19,9 +19,9 @@ type Log struct {
 	files        files
 	segmentBytes int
 	regions      map[uint64]*regionLog
-	liveBytes    int          // of all live records
+	liveBytes    int          // the size of all live records
 	changed      []*regionLog // by the current Write
-	failure      error        // of an earlier Write
+	failure      error        // the error of an earlier Write
 }
 
 var _ raftlog.Log = (*Log)(nil)
@@ -32,7 +32,7 @@ type regionLog struct {
 	state   raftlog.State
 	stateAt location
 	slots   []slot // one for each entry after state.Truncated
-	bytes   int    // of their records
+	bytes   int    // the size of their records
 	changed bool   // it is in Log.changed
 
 	// cache holds the entries of the last slots. Callers have slices of it, so its elements are never overwritten (G4).

@@ -21,7 +21,7 @@ type Options struct {
 }
 
 // Open opens the log in dir, which it creates if it is missing. The caller must make sure that no other process uses dir. Everything that
-// Open finds is durable when it returns. Errors: raftlog.ErrCorrupt, those of the file system.
+// Open finds is durable when it returns. Errors: raftlog.ErrCorrupt, errors from the file system.
 func Open(dir string, opts Options) (*Log, error) {
 	l := &Log{
 		files:        files{fs: cmp.Or(opts.FS, vfs.Default), dir: dir, active: 1},

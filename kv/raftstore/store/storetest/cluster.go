@@ -33,7 +33,7 @@ type Options struct {
 	Stores     int                     // stores that have a peer of each region: 1 to 5; default 3
 	Spares     int                     // further stores, which start with empty disks
 	Regions    int                     // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
-	CacheBytes uint64                  // of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk
+	CacheBytes uint64                  // the cache of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk
 	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
 	Rule       Rule                    // what the test checks; may be nil
 	Quiet      bool                    // no steps are recorded, which makes the cluster faster
@@ -65,7 +65,7 @@ type Cluster struct {
 	// that all tests cite the same rule for one mistake.
 	Diagnose func()
 
-	ChunkBytes int // of snapshot streams; 0 is the default of package snapshot
+	ChunkBytes int // the size of a snapshot's chunks; 0 is the default of package snapshot
 
 	options  Options
 	regions  []region.Region // as bootstrapped

@@ -31,7 +31,7 @@ type Store struct {
 	Log       raftlog.Log
 	LogEngine *Engine // holds Log
 	Data      *Engine
-	Effects   []store.Effect          // of the current turn, not carried out yet
+	Effects   []store.Effect          // the effects of the current turn, not carried out yet
 	Views     map[uint64]replica.View // the last one published of each region
 	Jobs      []*Job                  // running in the background, oldest first
 	Stopped   bool

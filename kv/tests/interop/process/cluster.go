@@ -52,10 +52,10 @@ type scheduler struct {
 // store is a store, which may be started several times.
 type store struct {
 	id            uint64
-	name          string // of its data directory
+	name          string // the name of its data directory
 	addr, status  *launcher.Address
 	running, last *child        // running is nil while the store is down
-	cpu           time.Duration // of its ended processes
+	cpu           time.Duration // the processor time of its ended processes
 	memory        int64         // in KiB, the maximum over its processes
 }
 

@@ -34,7 +34,7 @@ import (
 
 const (
 	startLimit = 30 * time.Second // for replicas and commands, which take under a second, but longer on a busy machine
-	tailBytes  = 8 << 10          // of a log: enough to explain a failure
+	tailBytes  = 8 << 10          // so much of a log's end is enough to explain a failure
 	anyPort    = "127.0.0.1:0"
 )
 

@@ -32,12 +32,12 @@ import (
 // settings are the values of the flags.
 type settings struct {
 	scheduler  string // address of a running placement driver; empty starts a server
-	engine     string // of a single store
+	engine     string // the engine of a single store
 	api        string // raw, txn, or raw,txn
 	stores     int    // to start; 1: a single store without replicas
 	programs   string // directory of the servers' executables; empty: build them
 	records    int    // rows to load
-	operations int    // of each workload
+	operations int    // in each workload
 	threads    int    // concurrent clients
 	workloads  string // letters
 	splitMiB   int    // size of the parts into which a large region splits; 0: the default of a store

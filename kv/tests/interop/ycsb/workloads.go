@@ -24,7 +24,7 @@ import (
 type mix struct {
 	name                               string
 	read, update, insert, scan, modify float64
-	distribution                       string // of the requested rows: zipfian (a few rows often) or latest (new rows often)
+	distribution                       string // which rows are requested: zipfian (a few rows often) or latest (new rows often)
 }
 
 var workloads = map[rune]mix{

@@ -42,7 +42,7 @@ func problemsOf(health scheduler.Health) []Problem {
 // Store is a store, also while its process is dead.
 type Store struct {
 	ID    uint64 `json:"id"`
-	State string `json:"state"` // of play.Store
+	State string `json:"state"` // the state of play.Store
 	Cut   bool   `json:"cut"`
 	Drain bool   `json:"drain"` // its replicas have to leave
 }
@@ -71,7 +71,7 @@ type Peer struct {
 
 // Raft is the state of a replica in its Raft group. Each index is that of the last entry of its kind.
 type Raft struct {
-	Role       string `json:"role"` // of statusapi.RegionStatus
+	Role       string `json:"role"` // the role of statusapi.RegionStatus
 	Term       uint64 `json:"term"`
 	Compacted  uint64 `json:"compacted"`
 	Applied    uint64 `json:"applied"`

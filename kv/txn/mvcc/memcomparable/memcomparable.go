@@ -27,7 +27,7 @@ import (
 
 const (
 	groupSize  = 8    // bytes of the key in a group
-	fullMarker = 0xFF // of a group without padding
+	fullMarker = 0xFF // the marker of a group without padding
 )
 
 // ErrInvalid is the error of Decode for bytes that Encode never returns.
