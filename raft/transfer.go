@@ -60,7 +60,7 @@ func (r *raft) transferring() bool {
 // maybeSendTimeoutNow tells the member p.id to campaign, with a MsgTimeoutNow ([raft.send]), if
 // both conditions hold:
 //   - p.id is the transferee.
-//   - p.match == r.log.last(), so the transferee's log is up to date for every voter.
+//   - p.match == r.log.last(), so no voter will reject the transferee because of its log.
 //
 // You may assume that this node is the leader. The function runs whenever p.match has risen.
 //

@@ -154,9 +154,10 @@ func (r *Replica) logTooLong() bool {
 //     let m = r.compact.floor instead.
 //  2. Ignore each member whose m is too far below the last index (lagsTooFar).
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
-//  4. Each compaction adds an entry to the log, so a small compaction is not useful. Let target be
-//     r.compact.target. The result is 0 if n < target, or if 8*(n - target) < last index - target.
-//     Otherwise the result is n.
+//  4. Each compaction adds an entry to the log, so a small compaction is not useful. A compaction
+//     must delete at least one eighth of the entries after r.compact.target. With target for that
+//     index, the result is n if n >= target and 8*(n - target) >= last index - target. Otherwise
+//     the result is 0.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target

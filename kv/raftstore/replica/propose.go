@@ -62,21 +62,20 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose runs just after the caller has proposed an entry to raft. The proposal can be of any
-// kind, and err is what raft returned for the proposal. propose makes the request with this id wait
-// for that entry.
+// propose makes the request with this id wait for its entry. propose doesn't call raft. The caller
+// has just proposed an entry of any kind to raft, and the argument err is raft's answer.
 //
 // You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
 // its log.
 //
-// The result depends on err:
-//   - nil: the request waits in r.proposals with the index and the term of the new entry. The
-//     result is nil.
-//   - An error that wraps raft.ErrProposalDropped: the result is a region.BusyError, because the
-//     client can try again.
-//   - Any other error: the result is err.
+// There are three cases:
+//   - err is nil. Add the request to r.proposals, with the index and the term of the new entry.
+//     Return nil.
+//   - err wraps raft.ErrProposalDropped. Return a region.BusyError, because the client can try
+//     again.
+//   - err is another error. Return err.
 //
-// After an error the request doesn't wait, and the result is the client's answer.
+// In the last two cases the request doesn't wait. The client gets the returned error.
 func (r *Replica) propose(id uint64, err error) error {
 	switch {
 	case errors.Is(err, raft.ErrProposalDropped):
