@@ -121,7 +121,8 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 // You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
 //
 // The node grants a request only if the candidate's log is up to date. Any other log could lack
-// committed entries (§5.4.1). Up to date means:
+// committed entries (§5.4.1). Up to date means that the candidate's last entry has a higher term
+// than this node's last entry, or has the same term and at least the same index:
 //
 //	m.LogTerm > r.log.lastTerm || m.LogTerm == r.log.lastTerm && m.Index >= r.log.last()
 //
@@ -138,8 +139,9 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 // A MsgPreVote changes no state. The node grants a MsgPreVote if the log is up to date,
 // m.Term > r.term, and no leader is alive (heardFromLeader). A grant has the term m.Term. A
-// rejection has the term max(r.term, m.Term-1). An outdated candidate learns the newer term from
-// the rejection. The candidate would ignore a term below its own.
+// rejection has the term max(r.term, m.Term-1). Here m.Term-1 is the sender's own term. If r.term
+// is higher, the sender learns r.term from the rejection. If r.term is lower, the rejection has the
+// sender's term, because the sender would ignore a term below its own.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -240,8 +242,8 @@ func (r *raft) loseElection() {
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm is the first step for a message of a later term. It reports whether the caller
-// should go on to process m.
+// enterLaterTerm is the first step for a message m of a later term. Despite its name, it doesn't
+// always enter that term. It reports whether the caller should go on to process m.
 //
 // You may assume that m.Term > r.term.
 //
@@ -250,8 +252,8 @@ func (r *raft) loseElection() {
 // (fromLeader), the node's leader is m.From. Otherwise the node knows no leader.
 //
 // There are two exceptions, in which no state changes:
-//   - m is a MsgPreVote, or a MsgPreVoteResp without Reject. The term of such a message has not
-//     begun yet (dissertation §9.6). The result is true.
+//   - m is a MsgPreVote, or a MsgPreVoteResp without Reject. In such a message, m.Term is only the
+//     term that a pre-candidate would like to begin (dissertation §9.6). The result is true.
 //   - m is a MsgVote without Force, and this node still trusts its present leader (sticksToLeader;
 //     §6). The result is false.
 func (r *raft) enterLaterTerm(m *Message) bool {

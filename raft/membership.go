@@ -98,8 +98,9 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply returns the configuration that follows c after the change cc. c and its lists don't change
-// (M4). insertSorted and [remove] return new lists.
+// apply computes the configuration that results from the change cc, and returns it. Despite the
+// function's name, the old configuration c and its lists don't change (M4). insertSorted and
+// [remove] return new lists.
 //
 // If cc has no Changes, cc is the request to leave a joint configuration. The result has c.voters
 // as voters, and c.learners and c.learnersNext as learners.

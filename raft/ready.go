@@ -100,8 +100,9 @@ func (r *raft) outputDue() bool {
 // change the node. The entries are shared with the log, not copied (U3).
 //
 // Ready.Messages begins with the messages of outbox.immediate. Only these messages are allowed to
-// leave before the write to disk. Ready.immediate is the number of these messages. Ready.immediate
-// is 0 in two cases:
+// leave before the write to disk. Ready.immediate says how many messages can leave so early.
+// Normally that is the number of messages from outbox.immediate. But in two cases all messages must
+// wait for the write, and Ready.immediate is 0:
 //   - The term is not durable yet: durableTerm != term. If messages left now, the node could become
 //     the leader of the same term a second time after a crash.
 //   - Config.SequentialAppend is set.
@@ -290,8 +291,9 @@ func (rn *RawNode) Applied(index uint64) {
 //   - The snapshot, if a record has one. That snapshot is no longer pending, and its index counts
 //     as applied (appliedTo).
 //
-// You may assume that the records are up to date: other code shortens them when the log is
-// truncated, and drops them when a newer snapshot arrives.
+// You may assume that no record has an entry or a snapshot that has been replaced in the meantime:
+// other code shortens the records when the log is truncated, and drops the records when a newer
+// snapshot arrives.
 //
 // Every call ends with [raft.persisted], because a leader's own copy of an entry counts for the
 // quorum only when that copy is durable.

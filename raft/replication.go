@@ -134,17 +134,20 @@ func (p *progress) sent(entries []Entry) {
 //     an entry of m if both have the same index but different terms. Remove entries
 //     ([unstable.truncate]) only if there is a conflict, because m can be an old message.
 //   - The commit index rises to min(m.Commit, end) (commitTo), and the follower acknowledges the
-//     index end (ackAppend). The log's entries after that index could be from another leader.
+//     index end (ackAppend). Neither index goes beyond end, because the log's entries after end
+//     could be from another leader.
 //
 // One shortcut is allowed, and not required: if m.Index < r.log.committed, the follower can leave
 // its log unchanged, and acknowledge r.log.committed. Committed entries are known to be equal.
 //
 // If the log has no entry m.Index with the term m.LogTerm, the follower rejects the append
-// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. Let k be the highest
-// index of the log with k <= m.Index and term(k) <= m.LogTerm. The rejection has Hint = k and
-// LogTerm = term(k). The logs can't be equal after k. With this hint, the leader needs one round
-// trip for each differing term, not for each entry (end of §5.3). If the search for k reaches an
-// index whose term is compacted, Hint is that index and LogTerm is 0.
+// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. The rejection also
+// gives the leader a hint: the last index k at which the two logs can still be equal. With term(k)
+// for the term of the follower's entry k, k is the highest index of the follower's log with
+// k <= m.Index and term(k) <= m.LogTerm. The rejection has Hint = k and LogTerm = term(k). With
+// this hint, the leader needs one round trip for each differing term, not for each entry (end of
+// §5.3). If the search for k reaches an index whose term is compacted, Hint is that index and
+// LogTerm is 0.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
@@ -253,12 +256,15 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //   - The state is ProgressProbe, and m.Index != p.next-1.
 //   - The state is ProgressSnapshot.
 //
-// After any other rejection the state is ProgressProbe, and the leader tries an earlier index:
+// After any other rejection the state is ProgressProbe, and the leader tries an earlier index. Let
+// k be the last index at which the two logs can still be equal. The next append begins after k, but
+// no later than at the rejected index m.Index, and always after p.match:
 //
 //	p.next = max(p.match+1, min(m.Index, k+1))
 //
-// k is the highest index in the leader's log with k <= m.Hint and term(k) <= m.LogTerm. If the
-// search for k reaches an index whose term is compacted, k is that index.
+// k is the highest index in the leader's log with k <= m.Hint and term(k) <= m.LogTerm, where
+// term(k) is the term of the leader's entry k. If the search for k reaches an index whose term is
+// compacted, k is that index.
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
 // Index 5, Hint 4 and LogTerm 2. Then k is 2, and p.next becomes 3.

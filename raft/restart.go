@@ -10,9 +10,9 @@ import "fmt"
 //
 // In the result, the invariants of raftLog and unstable hold, and:
 //   - All entries are durable, so the log's unstable part has no entries.
-//   - The fields applied and applying are both max(applied, FirstIndex-1). The entries before
-//     FirstIndex are in the snapshot, so the application has them already. An entry must not be
-//     applied twice.
+//   - The log's fields applied and applying both have the value of the argument applied, but at
+//     least storage's FirstIndex-1. The entries before FirstIndex are in the snapshot, so the
+//     application has them already. An entry must not be applied twice.
 //   - The field committed is max(hard.Commit, applied, FirstIndex-1). hard.Commit can be the lowest
 //     of the three, because the caller doesn't always sync a new commit index.
 //   - lastConfIndex is the last index. newRaftLog doesn't search the log, so it must assume that

@@ -6,7 +6,8 @@ import "fmt"
 // tells it to campaign at once. If the target hasn't won after an election timeout, the leader aborts the transfer.
 
 // transferLeader handles a request to move the leadership to another node, the target. The argument
-// to is the id of the target.
+// named "to" is the id of the target. While a transfer is in progress, the leader calls the target
+// of that transfer its transferee, and counts the ticks of the transfer in transferElapsed.
 //
 // A node that is not the leader forwards the request to its leader, in a MsgTransferLeader with
 // Context = to. If the node knows no leader, or if Config.DisableForwarding is set, the error is

@@ -24,7 +24,7 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 
 // BatchGet returns the pairs of the given keys, in the order of the list keys. A key is skipped if
 // it has no pair, or if its pair has expired. A key that is listed twice is returned twice. The
-// total size of the result is limited (result.add).
+// total size of the returned pairs has a limit, which the method add of the type result checks.
 //
 // Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
 // c, a and c.

@@ -37,7 +37,8 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 // Scan returns the first options.Limit live pairs of the range, in the direction of the scan. The
 // argument now is the present time, in seconds. A pair is live if it has not expired by that time.
 //   - Keys and values are copies. With KeyOnly every value is nil.
-//   - The total size of the result is limited (result.add).
+//   - The total size of the returned pairs has a limit, which the method add of the type result
+//     checks.
 //   - When the result has options.Limit pairs, Scan must not move the iterator again.
 //
 // After an error there is no result. The errors are:

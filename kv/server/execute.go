@@ -72,8 +72,9 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 // requests must not write any key in the list keys. So:
 //   - readModifyWrite takes exclusive latches on these keys (latches.Exclusive) before the
 //     snapshot, and holds them until the Write has returned. It releases the latches on every path.
-//   - evaluate also returns a new version of the argument rc. Pass the new rc to the Write. The
-//     Write then fails if another peer has been the region's leader since the snapshot.
+//   - evaluate also returns a new rc, which records the term in which the snapshot was taken. Pass
+//     the new rc to the Write, instead of the argument rc. The Write then fails if another peer has
+//     been the region's leader since the snapshot.
 //
 // readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
 // of the storage.

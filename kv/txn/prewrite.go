@@ -93,8 +93,8 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // First check req with [PrewriteRequest.check]. Prewrite returns the error of that check, and any
 // error of the snapshot. After any error there is no batch and no result.
 //
-// Each key gets a verdict, which is nil or an error. The client reacts differently to each error,
-// so the order of the cases matters. The first case that fits applies:
+// Each key gets a verdict: an error, or nil if nothing is wrong with the key. The client reacts
+// differently to each error, so the order of the cases matters. The first case that fits applies:
 //  1. The key has a lock of this transaction: nil. The request can arrive twice.
 //  2. The transaction is committed on the key: CommittedError. The request is late.
 //  3. The transaction is rolled back on the key: WriteConflictError with the reason SelfRolledBack.
@@ -113,10 +113,11 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //     [PrewriteRequest.repeated]. This is so even if another key, with OpCheckNotExists, has a
 //     conflict now.
 //  2. Some key has an error other than KeyIsLockedError. Prewrite returns the first such error.
-//  3. Some keys have a KeyIsLockedError. The result lists these keys ([lockList.add]), and the
-//     error is nil.
-//  4. All verdicts are nil. Each key gets a lock (target.lock, putLocks), except a key with
-//     OpCheckNotExists or with target.existing.
+//  3. Some keys have a KeyIsLockedError. The returned Prewritten lists these keys ([lockList.add]),
+//     and Prewrite returns no error.
+//  4. All verdicts are nil. Each key gets a lock (target.lock, putLocks). There are two exceptions:
+//     a key with OpCheckNotExists, and a key that the transaction has prewritten before
+//     (target.existing).
 //
 // In the cases 1 to 3 nothing is written, and the batch can be nil or empty.
 //

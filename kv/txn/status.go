@@ -76,8 +76,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 }
 
 // primaryStatus returns the status of the transaction that began at req.StartTS. The state of the
-// transaction's primary key decides the status. If a case below changes that state, add the writes
-// to batch.
+// transaction's primary key decides the status. primaryStatus doesn't only read: some cases below
+// change that state. Add the writes of such a case to batch.
 //
 // You may assume that lock is the transaction's own lock on req.Primary, or nil if there is no such
 // lock.
@@ -96,7 +96,8 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 //     afterwards. If MinCommitTS is already that high, don't change it.
 //
 // The transaction will need a commit timestamp >= MinCommitTS, so the new MinCommitTS must not be
-// far in the future. It must be in this range:
+// far in the future. It must be above the reader's timestamp, but not above the present time,
+// req.CurrentTS. Only if no such value exists, it is the reader's timestamp plus one:
 //
 //	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
 //

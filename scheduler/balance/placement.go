@@ -13,8 +13,9 @@ import (
 // follow each small change of their sizes.
 const tolerance = 0.02
 
-// check returns the operator that the region r needs most, or nil. Operators must not undo each
-// other, so that a cluster without other changes finally needs no more operators.
+// check looks for something to repair or to improve in the region r. It returns the operator that r
+// needs most, or nil. Operators must not undo each other: if nothing else changes in the cluster, a
+// time must come when no region needs an operator.
 //
 // If r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store doesn't respond,
 // the result is nil. No store could execute an operator.
@@ -38,7 +39,8 @@ const tolerance = 0.02
 //     greatest improvement, according to the three rules above.
 //  5. The leadership can move, in a single step, to the follower that [stores.operator] would
 //     choose. Let a and b be the numbers of regions that the old store and the new store would lead
-//     after the move. The move is allowed only if a > (1+tolerance)*b.
+//     after the move. The move is allowed only if the old store would still lead clearly more
+//     regions than the new store: a > (1+tolerance)*b.
 //
 // If the new store is better only by rule 3, the load, a move needs two more conditions. First, the
 // old store responds, because a store that is silent now can come back. Second, after the move the
@@ -100,9 +102,9 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < possible-1+possible%2
 }
 
-// operator returns an Operator that moves a replica of the region r. The argument from is the
-// source store, and the argument to is the target store. The Operator adds a voter on the target
-// store, and removes the replica on the source store. If to == nil, nothing is added. If
+// operator returns an Operator that moves a replica of the region r. The argument named "from" is
+// the source store, and the argument named "to" is the target store. The Operator adds a voter on
+// the target store, and removes the replica on the source store. If to == nil, nothing is added. If
 // from == nil, nothing is removed. The Operator has RegionID, Steps and Reason set. reason is free
 // text for the log.
 //

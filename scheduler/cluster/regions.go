@@ -21,8 +21,9 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies one heartbeat, the argument info, to the view rs. It returns what has changed.
-// Heartbeats can arrive in any order, and the view must never go back to an older state.
+// update applies one heartbeat, the argument info, to rs. rs is the view: all that the scheduler
+// knows about the regions. It returns what has changed. Heartbeats can arrive in any order, and the
+// view must never go back to an older state.
 //
 // Below, "the record" means the RegionInfo that the view already has for the same region id. An
 // error leaves the view unchanged.

@@ -139,14 +139,20 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // c.outcome, c.commitTS and c.rest tell Finish what to do. c.outcome is one of these three:
 //   - committed: the error is nil. c.rest has the keys that are still locked.
 //   - rolledBack: the transaction can certainly never commit. c.rest has the keys that are perhaps
-//     locked. If any prewrite was Unanswered, c.rest has all keys.
+//     locked. If any prewrite was Unanswered (a request got no response, and can still arrive),
+//     c.rest has all keys.
 //   - unknown: run has sent a request that would commit the transaction, and has no answer. The
 //     error wraps ErrUndetermined and the cause.
 //
 // # The first phase
 //
-// Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. If
-// locks block some parts of the prewrite, repeat these steps until no part is blocked:
+// With c.async or c.onePhase, first set c.minCommitTS to a new timestamp. The transaction must not
+// commit below a transaction that has already finished.
+//
+// Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. The
+// answer consists of parts. A part is a piece of the prewrite that one store has executed
+// atomically. If locks block some parts of the prewrite, repeat these steps until no part is
+// blocked:
 //  1. Update c.async (see below), and c.unanswered, which says whether any prewrite so far was
 //     Unanswered.
 //  2. Call checkWait. An error of checkWait means that the prewrite has failed.
@@ -162,8 +168,6 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // # Fast commits
 //
 // With c.async or c.onePhase, the prewrite itself can commit the transaction:
-//   - Set c.minCommitTS to a new timestamp before the first prewrite. The transaction must not
-//     commit below a transaction that has already finished.
 //   - If a part has a OnePCCommitTS, the transaction is committed at that timestamp, and has no
 //     locks.
 //   - If a part succeeds without a MinCommitTS, c.async becomes false and stays false.
@@ -173,9 +177,10 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // # The second phase
 //
 // The second phase follows if the prewrite has succeeded, but has not committed the transaction.
-// Get the commit timestamp now (commitTimestamp), so that it is above every read that has missed
-// the locks. commitTimestamp returns at least c.minCommitTS, so raise c.minCommitTS whenever a store
-// returns a higher MinCommitTS. If commitTimestamp fails, the outcome is rolledBack.
+// The commit timestamp is at least c.minCommitTS, so raise c.minCommitTS whenever a store returns a
+// higher MinCommitTS. Get the commit timestamp (commitTimestamp) only after the prewrite, so that
+// it is above the timestamp of every read that came before the locks existed. If commitTimestamp
+// fails, the outcome is rolledBack.
 //
 // Then call Cluster.CommitPrimary with [commit.keys]. Its error decides:
 //   - nil: the outcome is committed.

@@ -19,12 +19,13 @@ import (
 )
 
 // resolve handles the locks that have blocked a request, so that the caller can send the request
-// again. The argument read describes the request if the request is a read. For a write, *read is
-// the zero value.
+// again. If the request is a read, *read has its parameters, such as the timestamp read.TS. If the
+// request is a write, *read is the zero value.
 //
 // If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets exactly one
-// timestamp from the cluster. byTransaction divides the locks into groups. resolve checks the
-// status once for each group, in the order of the groups. For the transaction of each group:
+// timestamp from the cluster. byTransaction divides the locks into groups, and all locks of a group
+// belong to one transaction. For each group, in the order of the groups, resolve checks the status
+// of that transaction once. For the transaction of each group:
 //   - If the transaction is committed, is rolled back or has expired, resolve commits or rolls back
 //     the locks of the group.
 //   - If the transaction will commit above read.TS (MinCommitTSPushed), resolve adds its start

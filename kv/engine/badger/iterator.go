@@ -118,10 +118,10 @@ func (it *iterator) seekGE(key []byte) bool {
 // range has such a pair. A stopped iterator doesn't move.
 //
 // seekLT works like seekGE, but backwards: seekLT uses the cursor it.reverse, and sets it.reversed
-// to true. There is one more difference. The seek of a reverse cursor can stop on a key that equals
-// the argument of the seek. seekLT must not stay on that key.
+// to true. There is one more difference. When a reverse cursor seeks a key k, the cursor can land
+// on k itself. seekLT must not stay on k, because seekLT looks for a smaller key.
 //
-// Example: with the keys b and d, a seek for d ends on b, and a seek for b ends on no pair.
+// Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {
 	if it.at == stopped {
 		return false

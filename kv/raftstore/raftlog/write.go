@@ -108,7 +108,9 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 //
 // Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
 //
-// The caller must keep the following condition. If the condition is false, stageAppend panics.
+// The first new entry must come after the compacted entries, and must leave no gap after the log's
+// last entry. The caller must make sure of this condition. If the condition is false, stageAppend
+// panics. As a formula:
 //
 //	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
 //

@@ -53,12 +53,12 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry adds the effect of the entry e to the data. The effect and the result must be the same
-// on every replica (R1), so both must depend only on the log.
+// applyEntry adds the effect of the entry e to the data. The effect and the answer for the client
+// must be the same on every replica (R1), so both must depend only on the log.
 //
-// applyEntry returns two errors. result is the answer for the client that proposed e, and nil means
-// success. If err is not nil, the store stops, because a replica that skipped an entry would differ
-// from the other replicas.
+// applyEntry returns two values of the type error, named result and err. result is the answer for
+// the client that proposed e, and result == nil means success. If err is not nil, the store stops,
+// because a replica that skipped an entry would differ from the other replicas.
 //
 // There are four kinds of entries:
 //   - Pass a configuration change to applyConfChange.

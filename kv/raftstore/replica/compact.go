@@ -68,15 +68,18 @@ func (r *Replica) CompactableBytes() uint64 {
 }
 
 // applyCompactLog applies the command cmd. The argument own is the index of the entry that contains
-// cmd. The command deletes nothing: it only allows a later compaction up to cmd.Index. Below, c is
-// r.compact.
+// cmd. Despite its name, the command deletes nothing: it only allows a later compaction up to
+// cmd.Index. Below, c is r.compact, and c.target is the index up to which compaction is allowed so
+// far.
 //
 // The command has an effect only if both conditions hold:
-//   - c.target < cmd.Index < own.
+//   - c.target < cmd.Index < own: the command allows more than before, and covers only entries
+//     before its own entry.
 //   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
 //
 // Then c.target becomes cmd.Index. c.bytes estimates the size of the entries after c.target, so
-// c.bytes shrinks in proportion. In this formula, last is the last index of the log:
+// c.bytes shrinks in the same proportion as the number of these entries. In this formula, last is
+// the last index of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
 //
@@ -151,13 +154,14 @@ func (r *Replica) logTooLong() bool {
 // Compute the result in four steps:
 //  1. For each member, let m = max(Match, Snapshot). The member has the entries up to m, or will
 //     get these entries in a snapshot. If m is 0, the member has not responded in this term. Then
-//     let m = r.compact.floor instead.
+//     let m = r.compact.floor instead, which is the value that r.compact.target had at the leader's
+//     first tick in this term.
 //  2. Ignore each member whose m is too far below the last index (lagsTooFar).
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
 //  4. Each compaction adds an entry to the log, so a small compaction is not useful. A compaction
-//     must delete at least one eighth of the entries after r.compact.target. With target for that
-//     index, the result is n if n >= target and 8*(n - target) >= last index - target. Otherwise
-//     the result is 0.
+//     must delete at least one eighth of the entries after r.compact.target. Let target be
+//     r.compact.target, and let last be the last index. The result is n if n >= target and
+//     8*(n - target) >= last - target. Otherwise the result is 0.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target

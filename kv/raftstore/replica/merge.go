@@ -168,13 +168,14 @@ func (r *Replica) CheckMerging() error {
 	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
 }
 
-// applyCommitMerge applies the CommitMerge c in the target. result is the answer for the proposer,
-// and the store stops if err is not nil.
+// applyCommitMerge applies the CommitMerge c in the target, the region that takes over the keys of
+// the source. The return value named result is the answer for the proposer, and the store stops if
+// err is not nil.
 //
 // In two cases nothing changes:
 //  1. c.Epoch differs from the target's epoch. result is an EpochNotMatchError with a.region.
 //     Without this rule the source could never know that a rollback is safe.
-//  2. This peer is no longer a member (isMember). result is nil.
+//  2. This peer is no longer a member (isMember). result is nil, although nothing was merged here.
 //
 // Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. It
 // is possible that the PrepareMerge never reaches that peer. So applyCommitMerge freezes the source
@@ -222,8 +223,9 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 // CommitMerge proves both. Don't assume that this log has the PrepareMerge: the entry at index can
 // be missing, or can be another entry.
 //
-// It is possible that the source has no leader any more. So readyToMerge itself tells raft which
-// entries are committed (CommitTo).
+// Despite its name, readyToMerge is not only a test. It is possible that the source has no leader
+// any more. So readyToMerge itself tells raft that the entries up to index-1 are committed
+// (CommitTo).
 //
 // If the peer is not Initialized, or is installing a snapshot, the result is false, and
 // readyToMerge must not call CommitTo.

@@ -124,9 +124,11 @@ func (q *proposalQueue) cancel(id uint64) bool {
 // expireCancelled answers cancelled proposals with UndeterminedError, and removes them from the
 // queue. leadTerm is the term in which this peer is the leader, or 0 if the peer is not the leader.
 //
-// There is one exception: a cancelled proposal p with p.term == leadTerm keeps waiting. Its outcome
-// will be known soon, and the caller perhaps holds latches until then. A later call with another
-// leadTerm must answer p. Proposals that are not cancelled keep waiting too.
+// Two kinds of proposals keep waiting:
+//   - A proposal that is not cancelled.
+//   - A cancelled proposal p with p.term == leadTerm. The outcome of p will be known soon, and the
+//     code that has proposed p perhaps holds latches until then. A later call of expireCancelled
+//     with another leadTerm must answer p.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
 // cancelled.

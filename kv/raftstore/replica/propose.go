@@ -20,8 +20,8 @@ import (
 // There are three outcomes:
 //   - err is not nil. The write never takes effect, and the client gets err. The error comes from
 //     checkWrite or from propose, or is engine.ErrTooLarge if the command can't be encoded.
-//   - The result done is true. The batch has passed checkWrite and is empty. The write has
-//     succeeded without an entry.
+//   - done is true. This happens if the batch passes checkWrite and is empty. There is nothing to
+//     replicate, so the write has succeeded without an entry.
 //   - Otherwise the request with this id waits until its entry is applied ([Replica.propose]). The
 //     answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {

@@ -96,8 +96,9 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 }
 
 // answerReads answers reads from r.reads.confirmed, oldest first (Work.answerRead, with
-// r.leadTerm). The reads of a batch are answered if the batch has index <= r.applied.Index. The
-// answered reads leave the queue and no longer count in r.reads.count.
+// r.leadTerm). Each element of that queue is a batch of reads with one read index. The reads of a
+// batch are answered if this peer has applied that index: index <= r.applied.Index. The answered
+// reads leave the queue and no longer count in r.reads.count.
 //
 // You may assume two things:
 //   - The data store has all applied entries when the answers leave, because Data comes before

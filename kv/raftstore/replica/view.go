@@ -10,7 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// publish tells readers the present view of this peer ([Replica.view]) at the end of a turn.
+// publish runs at the end of a turn, and prepares the present view of this peer ([Replica.view])
+// for readers. The readers see the view only later, when the store carries out the work in w.
 //   - Store the present view in r.next. Don't change r.published: only Done changes that field.
 //   - The view is added to w.Views only if readers would see a difference from r.published
 //     (sameView).
@@ -66,7 +67,8 @@ func (r *Replica) view() View {
 }
 
 // leaseUntil returns the time until which readers are allowed to use the data store without asking
-// this peer. No other peer can become the leader before this time:
+// this peer. No other peer can become the leader before this time. Raft's lease lasts LeaseTicks
+// more ticks, counted from the last tick, so the time is:
 //
 //	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
 //

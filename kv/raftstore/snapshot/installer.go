@@ -47,8 +47,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // until the next call.
 //
 // The caller writes the batches in their order, with engine.Buffered. Afterwards the region's range
-// has exactly the snapshot's pairs, in each column family of snapshotCFs. Nothing else has changed,
-// apart from in.records.
+// has exactly the snapshot's pairs, in each column family of snapshotCFs. The only other change
+// comes from in.records, the operations that mark the installed data as valid.
 //
 // The batches follow these rules:
 //   - The first batch begins with the deletion of the region's range in each of these column
@@ -66,7 +66,7 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // was complete and doesn't start again.
 //
 // The other errors are:
-//   - ErrMismatch if the file has another header.
+//   - ErrMismatch if the file's header differs from in.header.
 //   - ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge if the file is
 //     damaged.
 //   - The errors from reading the file.

@@ -72,13 +72,14 @@ func (s *Store) advanceMerges() {
 // after each turn of p, and decides from what the store knows of the target ([Store.peer],
 // lastRegion).
 //
-// You may assume that p is frozen. Below, m is p.Merging().
+// You may assume that p is frozen. Below, m is p.Merging(). m.TargetEpoch is the epoch that the
+// target had when the merge was proposed.
 //
 // The first case that fits applies:
 //  1. If the target has a peer on this store, and that peer's epoch is m.TargetEpoch, take three
-//     steps. First wake that peer ([Store.wake]), because the peer is perhaps hibernating. Then ask
-//     the peer to commit the merge (Replica.CommitMerge). Finally queue the peer for a turn
-//     (enqueueReady).
+//     steps. First wake the target's peer ([Store.wake]), because it is perhaps hibernating. Then
+//     ask the target's peer to commit the merge (Replica.CommitMerge). Finally queue the target's
+//     peer for a turn (enqueueReady).
 //  2. If the target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain
 //     the source, the merge can never be committed. So p rolls the merge back
 //     (Replica.RollbackMerge).

@@ -61,9 +61,10 @@ func New() *Queue {
 // The holder of a key is the transaction for which the key's requests wait. Add makes w.LockedBy
 // the holder of w.Key, even if Add returns an error.
 //
-// It is possible that Released has reserved the key. If the key is reserved for a transaction other
-// than w.LockedBy, the reservation ends. If the key is reserved for w.LockedBy, the reservation
-// stays. You may assume that w.StartTS > w.LockedBy in that case.
+// It is possible that Released has reserved the key for a transaction, so that this transaction can
+// lock the key next. If the key is reserved for a transaction other than w.LockedBy, the
+// reservation ends. If the key is reserved for w.LockedBy, the reservation stays. In that case you
+// may assume that w's transaction is younger than the holder: w.StartTS > w.LockedBy.
 //
 // It is possible that the holder itself waits for w's transaction, directly or through other
 // transactions. Then none of these transactions could ever continue. In that case Add doesn't add

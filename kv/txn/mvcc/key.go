@@ -50,8 +50,8 @@ func (k Key) User() ([]byte, error) {
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
 // appendAt builds the stored key for the version of k with the timestamp ts. It appends that stored
-// key to b, and returns the result. The top of this file shows the format. Stored keys sort so that
-// a seek to the result finds the newest version of k with a timestamp <= ts.
+// key to b, and returns the extended slice. The top of this file shows the format. Stored keys sort
+// so that a seek to this stored key finds the newest version of k with a timestamp <= ts.
 //
 // Example: for ts 1, appendAt appends k and then the bytes FF FF FF FF FF FF FF FE.
 func (k Key) appendAt(b []byte, ts uint64) []byte {
