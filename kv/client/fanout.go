@@ -22,6 +22,8 @@ const (
 	maxGroupBytes = 1 << 20
 	// maxGroupsAtOnce bounds the concurrent requests of one call.
 	maxGroupsAtOnce = 8
+	// diskFullPatience is the time in which a store with room may become the leader.
+	diskFullPatience = 2 * time.Second
 )
 
 // job is a call on many items.
@@ -30,8 +32,10 @@ type job[T any] struct {
 	effect effect
 	// ordered sends no item before all earlier items are done. The items must be sorted by key.
 	ordered bool
-	key     func(T) []byte
-	size    func(T) int
+	// blocksOthers says that the caller may hold locks, so the job soon gives up on a full disk.
+	blocksOthers bool
+	key          func(T) []byte
+	size         func(T) int
 	// clip returns the part of an item in the region that contains its key, and the rest, if there is one. nil: an item is a
 	// single key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
@@ -181,6 +185,9 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 			}
 			if j.unanswered != nil && (o.undetermined || errors.Is(o.err, ErrUndetermined)) {
 				j.unanswered(part.items)
+			}
+			if o.diskFull && j.blocksOthers && time.Since(begun) >= diskFullPatience {
+				o.retry = false
 			}
 			switch {
 			case o.retry:

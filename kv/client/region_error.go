@@ -15,6 +15,7 @@ import (
 type errorAction struct {
 	permanent bool // a retry can't succeed
 	tooLarge  bool // permanent, but a smaller request can succeed
+	diskFull  bool // a retry succeeds only at another leader, or after data is deleted
 
 	cause           error // as an error of package region, if it concerns the cache (routing.Cache.Correct)
 	invalidateStore bool  // the address belongs to another store
@@ -54,7 +55,7 @@ func classify(e *errorpb.Error) errorAction {
 	case e.GetRaftEntryTooLarge() != nil:
 		return errorAction{permanent: true, tooLarge: e.GetRaftEntryTooLarge().GetEntrySize() > 0}
 	case e.GetDiskFull() != nil:
-		return errorAction{reason: busy}
+		return errorAction{reason: busy, diskFull: true}
 	case e.GetStaleCommand() != nil, e.GetReadIndexNotReady() != nil, e.GetRegionNotInitialized() != nil,
 		e.GetProposalInMergingMode() != nil, e.GetMaxTimestampNotSynced() != nil, e.GetDataIsNotReady() != nil:
 		return errorAction{reason: noLeader}

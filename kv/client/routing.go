@@ -43,6 +43,7 @@ type outcome struct {
 	reason      retryReason
 	backoffHint time.Duration
 	noBackoff   bool
+	diskFull    bool // see errorAction
 }
 
 // sendOnce sends a request to the cached leader once, and updates the cache from the response. begun is when the call began.
@@ -84,7 +85,10 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		if action.permanent {
 			return outcome{err: fmt.Errorf("%w: %w", ErrRefused, err)}
 		}
-		return outcome{err: err, retry: true, reason: action.reason, backoffHint: action.backoffHint, noBackoff: action.noBackoff}
+		return outcome{
+			err: err, retry: true, diskFull: action.diskFull,
+			reason: action.reason, backoffHint: action.backoffHint, noBackoff: action.noBackoff,
+		}
 	}
 	c.mu.Lock()
 	c.cache.Correct(at, nil)

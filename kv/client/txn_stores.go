@@ -151,7 +151,7 @@ func userBound(bound []byte) ([]byte, error) {
 // Prewrite implements percolator.Cluster.
 func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
 	err = run(ctx, s.c, job[txn.Mutation]{
-		what: fmt.Sprintf("prewrite %d keys", len(req.Mutations)), effect: repeatable,
+		what: fmt.Sprintf("prewrite %d keys", len(req.Mutations)), effect: repeatable, blocksOthers: true,
 		key:  func(m txn.Mutation) []byte { return txnKey(m.Key) },
 		size: func(m txn.Mutation) int { return len(m.Key) + len(m.Value) },
 		build: func(part []txn.Mutation) builder {
@@ -279,12 +279,17 @@ func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS
 // LockKeys implements percolator.Cluster.
 func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	found := map[string]txn.LockedKey{}
+	begun := time.Now()
 	err := run(ctx, s.c, job[txn.LockKey]{
 		what: fmt.Sprintf("lock %d keys", len(req.Keys)), effect: repeatable, ordered: true,
 		key:  func(k txn.LockKey) []byte { return txnKey(k.Key) },
 		size: func(k txn.LockKey) int { return len(k.Key) },
 		build: func(part []txn.LockKey) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
+				// The time to live counts from the transaction's start. A store adds only the time
+				// for which the request waits there, and knows nothing of earlier stores and parts.
+				req := req
+				req.TTL += uint64(time.Since(begun).Milliseconds())
 				return kvPessimisticLock(fromLockRequest(kv, req, part))
 			}
 		},

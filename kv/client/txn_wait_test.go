@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/client"
+	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 )
 
@@ -177,6 +178,22 @@ func TestRunLocksFirstAfterThreeConflictsAndStillReadsOneSnapshot(t *testing.T) 
 		})
 		require.NoError(t, err)
 		assert.Equal(t, 4, attempts)
+	})
+}
+
+func TestCommitOnAFullDiskSoonGivesUp(t *testing.T) {
+	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+		full := &errorpb.Error{Message: "the disk is full", DiskFull: &errorpb.DiskFull{}}
+		txn := begin(t, cluster.connect(&link{answer: func(reply any) error {
+			if res, ok := reply.(*kvrpcpb.PrewriteResponse); ok {
+				res.RegionError = full
+			}
+			return nil
+		}}))
+		require.NoError(t, set(txn, "a", "1", "z", "1"))
+		begun := time.Now()
+		assert.ErrorContains(t, txn.Commit(t.Context()), "the disk is full")
+		assert.Less(t, time.Since(begun), 5*time.Second)
 	})
 }
 

@@ -129,11 +129,12 @@ func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	return own
 }
 
-// releaseSpare deletes the spare file if the store may need its space to start.
+// releaseSpare deletes the spare file, because the store may need its space to start. keepSpare makes
+// a new one, so a file that a crash has left without its space doesn't stay.
 func (n *Node) releaseSpare() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
-	if disk.IsLowOnSpace() && n.cfg.system.fs.Remove(n.dir.Spare()) == nil {
+	if n.cfg.system.fs.Remove(n.dir.Spare()) == nil && disk.IsLowOnSpace() {
 		n.cfg.Logger.Warn("the disk is full: deleted the spare file in order to start", "file", n.dir.Spare())
 	}
 }
@@ -151,6 +152,7 @@ func (n *Node) keepSpare() {
 		return // the probe of the disk reports it
 	}
 	if err := cmp.Or(f.Preallocate(0, int64(size)), f.Close()); err != nil {
+		_ = files.Remove(n.dir.Spare()) // so that a later call tries again
 		n.cfg.Logger.Warn("cannot allocate the spare file: the store won't start on a full disk", "err", err)
 	}
 }

@@ -369,6 +369,31 @@ func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	})
 }
 
+func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
+	key := []byte("a")
+	inVirtualTime(t, 1, func(c *virtualCluster) {
+		kv := c.startRegions()
+		var clients sync.WaitGroup
+		for range 14 {
+			x := c.begin(kv)
+			clients.Go(func() {
+				assert.NoError(c.t, x.LockKeys(c.ctx, key))
+				time.Sleep(500 * time.Millisecond)
+				assert.NoError(c.t, x.Commit(c.ctx))
+			})
+		}
+		time.Sleep(4200 * time.Millisecond)
+		c.machines[1].lead("a")
+		for range 20 { // each of these commits checks whether the holder is alive
+			x := c.begin(kv)
+			_ = x.Set(key, nil)
+			_ = x.Commit(c.ctx) // it mostly has a conflict
+			time.Sleep(100 * time.Millisecond)
+		}
+		clients.Wait()
+	})
+}
+
 func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions("m")

@@ -26,7 +26,8 @@ func storesValues(req any) bool {
 		return true
 	case *kvrpcpb.PrewriteRequest:
 		return slices.ContainsFunc(req.GetMutations(), func(m *kvrpcpb.Mutation) bool {
-			return m.GetOp() == kvrpcpb.Op_Put || m.GetOp() == kvrpcpb.Op_Insert
+			// A key without a value often marks data for deletion, as in examples/redis.
+			return len(m.GetValue()) > 0
 		})
 	}
 	return false

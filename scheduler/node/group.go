@@ -2,7 +2,8 @@
 //
 //	its directory   the other schedulers      what it does
 //	has data                                  continues as the member that it was
-//	is empty        have never had a leader   founds the group with them
+//	is empty        don't answer              waits
+//	is empty        have never had a leader   founds the group, if it is a majority with them
 //	is empty        have a group              joins it, in the place of members that are gone
 //	either          are lost, with Recover    becomes a group of one, which others can join
 //
@@ -15,6 +16,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"log"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,7 +35,7 @@ const (
 	askLimit = 2 * time.Second
 	// joinPause is the time between two attempts to join. After each change of its members, etcd
 	// refuses the next one for five seconds.
-	joinPause = 500 * time.Millisecond
+	joinPause = 200 * time.Millisecond
 	// joinWarningInterval is the time between two lines in the log while a scheduler can't join.
 	joinWarningInterval = 10 * time.Second
 )
@@ -90,11 +94,17 @@ func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMembe
 // join makes this scheduler, which has no data, a member of the group that its peers have. It
 // returns the addresses of all members, or nil if there is no group yet.
 func (c *Config) join(ctx context.Context) (members []string, err error) {
+	if _, err := c.askPeer(ctx, c.AdvertisePeerAddr); err == nil {
+		return nil, fmt.Errorf("another scheduler runs at %s: correct --addr or --advertise-host", c.AdvertisePeerAddr)
+	}
+	stop, err := c.answerAsEmpty()
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.AdvertisePeerAddr })
 	for warned, hasGroup := time.Now(), false; ; {
-		answers := c.askPeers(ctx, c.Peers)
-		if _, taken := answers[c.AdvertisePeerAddr]; taken {
-			return nil, fmt.Errorf("another scheduler runs at %s: correct --addr or --advertise-host", c.AdvertisePeerAddr)
-		}
+		answers := c.askPeers(ctx, others)
 		for addr, known := range answers {
 			if !slices.ContainsFunc(known, groupMember.hasServed) {
 				continue
@@ -104,7 +114,9 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 				return members, nil
 			}
 		}
-		if !hasGroup {
+		// Silence doesn't prove that there is no group. As a founder, a replacement would take the id
+		// of the old member without its votes and its log.
+		if !hasGroup && 2*(len(answers)+1) > len(c.Peers) {
 			return nil, ctx.Err()
 		}
 		if time.Since(warned) >= joinWarningInterval {
@@ -117,6 +129,32 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 		case <-time.After(joinPause):
 		}
 	}
+}
+
+// answerAsEmpty tells the other schedulers that this one knows no members, until stop is called.
+// Then etcd takes the port over.
+func (c *Config) answerAsEmpty() (stop func(), err error) {
+	lis, err := net.Listen("tcp", c.PeerAddr)
+	if err != nil {
+		return nil, fmt.Errorf("cannot listen on %s: %w; stop the process that has the port, or change --peer-addr", c.PeerAddr, err)
+	}
+	answer := func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Path != "/members" {
+			http.Error(w, "this scheduler is starting", http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "[]")
+	}
+	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: askLimit, ErrorLog: log.New(io.Discard, "", 0)}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = server.Serve(c.TLS.Listener(lis)) // it ends when stop closes it
+	}()
+	return func() {
+		_ = server.Close()
+		<-ended
+	}, nil
 }
 
 // joinThrough asks the scheduler at addr, which knows these members, to make this one a member.

@@ -251,6 +251,16 @@ func TestLostSchedulerOfThreeIsReplaced(t *testing.T) {
 	assertContinues(t, pd, id, last)
 }
 
+func TestEmptySchedulerWhosePeersAreSilentFoundsNoGroup(t *testing.T) {
+	t.Parallel() // it mostly waits
+	cfg := group(t)[0]
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err := Start(ctx, cfg)
+	require.Error(t, err)
+	assert.NoDirExists(t, cfg.DataDir+"/member", "etcd has made it a member")
+}
+
 func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 	t.Parallel() // it mostly waits
 	dir, peers := t.TempDir(), []string{peerAddr(t), peerAddr(t)}

@@ -32,8 +32,8 @@ func (k bank) String() string { return fmt.Sprint(k.accounts, " accounts") }
 // account returns the key of an account. The first letter is one of three, and decides the region.
 func account(n int) []byte { return fmt.Appendf(nil, "%c%d", 'a'+n%3, n) }
 
-// A transfer moves 1 between two accounts for client c, and repeats that until it commits. It reads
-// the sender first, and calls attempt whenever it begins.
+// A transfer moves 1 between two accounts for client c, and repeats that until it commits. It calls
+// attempt whenever it begins.
 type transfer func(ctx context.Context, c int, from, to []byte, attempt func()) error
 
 // BenchmarkBank measures transfers with three replicas, beside etcd's STM. At the end it prints the
@@ -103,9 +103,16 @@ func transferWith(c *client.Client, opts client.RunOptions) transfer {
 	return func(ctx context.Context, _ int, from, to []byte, attempt func()) error {
 		return c.RunWith(ctx, opts, func(t *client.Txn) error {
 			attempt()
-			sender, _, fromErr := t.Get(ctx, from)
-			receiver, _, toErr := t.Get(ctx, to)
-			return cmp.Or(fromErr, toErr, t.Set(from, plus(sender, -1)), t.Set(to, plus(receiver, 1)))
+			if opts.Pessimistic { // the sender first, which causes deadlocks
+				if err := t.LockKeys(ctx, from); err != nil {
+					return err
+				}
+			}
+			balances, err := t.BatchGet(ctx, [][]byte{from, to})
+			if err != nil {
+				return err
+			}
+			return cmp.Or(t.Set(from, plus(balances[0], -1)), t.Set(to, plus(balances[1], 1)))
 		})
 	}
 }
@@ -119,7 +126,7 @@ func etcdTransfer(clients []*clientv3.Client) transfer {
 			stm.Put(string(from), string(plus([]byte(sender), -1)))
 			stm.Put(string(to), string(plus([]byte(receiver), 1)))
 			return nil
-		}, concurrency.WithAbortContext(ctx))
+		}, concurrency.WithAbortContext(ctx), concurrency.WithPrefetch(string(from), string(to)))
 		return err
 	}
 }
