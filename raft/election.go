@@ -184,8 +184,8 @@ func (r *raft) hasPriority(m *Message) bool {
 // Responses can arrive late or twice. Only the first response of each voter counts, and only if the
 // response belongs to the present campaign:
 //   - A candidate counts a MsgVoteResp with m.Term == r.term.
-//   - A pre-candidate counts a MsgPreVoteResp that is a rejection, or a grant with
-//     m.Term == r.term+1.
+//   - A pre-candidate counts every MsgPreVoteResp that rejects.
+//   - A pre-candidate counts a MsgPreVoteResp that grants only if m.Term == r.term+1.
 //
 // Any other response changes nothing. Followers and leaders ignore all responses.
 func (r *raft) handleVoteResp(m *Message) {

@@ -169,8 +169,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //
 // Each EpochNotMatchError names only a.region. The store adds the neighbours.
 //
-// There is an exception to the list above, because a removed peer must not be created again. This
-// store gets no peer of a new region in each of these cases:
+// There is an exception to the list above, because a removed peer must not be created again. For
+// each new region, don't create this store's peer if one of these conditions holds:
 //   - a.peer is not among the peers of the old region.
 //   - Config.Superseded reports true for the new peer.
 //

@@ -53,8 +53,9 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 // The batches follow these rules:
 //   - The first batch begins with the deletion of the region's range in each of these column
 //     families.
-//   - Each batch has as many pairs as fit into in.limit (engine.OpOverhead). No batch is empty: a
-//     pair that is larger than the limit must be installed too.
+//   - Each batch has as many pairs as fit into in.limit bytes. For the size of a pair, see
+//     engine.OpOverhead. No batch is empty: a pair that is larger than the limit must be installed
+//     too.
 //   - The file consists of chunks of pairs (openPairs). If only some pairs of a chunk fit into the
 //     batch, keep the other pairs in the field in.rest for the next batch.
 //   - The last batch ends with in.records, even if the batch then exceeds the limit. The records

@@ -95,8 +95,8 @@ func (s *Store) addCreated(w *replica.Work) error {
 // log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a
 // log.
 //
-// In case 1 the term of the new log is 0. A peer that starts with a term can't campaign at once,
-// because it must wait until a lease of an earlier leader has ended.
+// In case 1, give the new log the term 0, so that the peer can campaign at once. With a higher term
+// the peer would have to wait until a lease of an earlier leader has ended.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
