@@ -16,8 +16,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"net"
 	"net/http"
 	"net/url"
@@ -28,6 +26,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"tinykv/kv/sys/dial"
+	"tinykv/kv/sys/listener"
 )
 
 const (
@@ -145,7 +144,8 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 		}
 		fmt.Fprintln(w, "[]")
 	}
-	server := &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: askLimit, ErrorLog: log.New(io.Discard, "", 0)}
+	host, _, _ := net.SplitHostPort(c.AdvertisePeerAddr)
+	server := listener.NewHTTPServer(http.HandlerFunc(answer), nil, host)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -38,7 +38,7 @@ const (
 // commit is the end of a transaction.
 type commit struct {
 	*Transaction
-	Cluster   Cluster // the cluster of the transaction, which Commit watches
+	Cluster   Cluster // for run: the cluster of the transaction, which Commit watches
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
@@ -92,7 +92,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 }
 
 func (t *Transaction) newCommit(mode Mode) *commit {
-	c := &commit{Transaction: t, Cluster: t.Cluster, minCommitTS: t.TS + 1, onePhase: mode == OnePhase}
+	c := &commit{Transaction: t, minCommitTS: t.TS + 1, onePhase: mode == OnePhase}
 	keys := slices.Sorted(maps.Keys(t.changes))
 	c.primary = t.choosePrimary([]byte(keys[0]))
 	size := 0
@@ -360,7 +360,7 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	case !t.Unfinished():
 		return nil
 	case c.outcome == committed:
-		return c.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
+		return t.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
 	default:
 		return c.rollBack(ctx)
 	}
@@ -371,9 +371,9 @@ func (t *Transaction) Finish(ctx context.Context) error {
 func (c *commit) rollBack(ctx context.Context) error {
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
 	if len(others) < len(c.rest) {
-		if err := c.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil || len(others) == 0 {
+		if err := c.Transaction.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil || len(others) == 0 {
 			return err
 		}
 	}
-	return c.Cluster.Rollback(ctx, others, c.TS)
+	return c.Transaction.Cluster.Rollback(ctx, others, c.TS)
 }

@@ -63,7 +63,8 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 // There are four kinds of entries:
 //   - Pass a configuration change to applyConfChange.
 //   - An entry without data has no effect. A new leader appends such an entry (Raft §8).
-//   - Any other entry has a command (command.Decode). If the command is not a write, call applyAdmin.
+//   - Any other entry has a command (command.Decode). If the command is not a write, call
+//     applyAdmin.
 //   - Add all operations of a write to one batch (batchFor, engine.Batch.Append). Never add only
 //     some of them.
 //
