@@ -122,7 +122,7 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		sent := meetLock(t, cluster, client.AsyncCommit, 105*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
+		sent := meetLock(t, cluster, client.AsyncCommit, 305*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
 		assert.EqualValues(t, 4, sent, "read, check the status, resolve the lock, read")
 	})
 }
@@ -132,7 +132,7 @@ func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 		meetLock(t, cluster, client.TwoPhase, time.Second, func(txn *client.Txn) {
 			begun := time.Now()
 			assert.Equal(t, "none", get(t, txn, "a"))
-			assert.Equal(t, 100*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
+			assert.Equal(t, 300*time.Millisecond+3*latency, time.Since(begun), "read and wait, check the status, read")
 		})
 	})
 }

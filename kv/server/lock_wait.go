@@ -21,9 +21,9 @@ import (
 
 const (
 	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds,
-	// and tens of them in a busy store. A lock that stays longer may belong to a dead client: the
-	// request's client has to ask the primary.
-	briefWait = 100 * time.Millisecond
+	// tens of them in a busy store, and a hundred if its client has to follow new leaders. A lock
+	// that stays longer may belong to a dead client: the request's client has to ask the primary.
+	briefWait = 300 * time.Millisecond
 	// largeCommit is the number of keys in a region from which a commit takes too long for a read
 	// that can pass its locks by asking the primary (txn.MinCommitTSPushed).
 	largeCommit = 256

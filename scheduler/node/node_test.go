@@ -290,7 +290,9 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	_, err = Start(step(t), survivor(recovery, configs[0].Peers...))
 	require.ErrorContains(t, err, "leave out --recover-cluster", "the others run")
 
-	require.NoError(t, errors.Join(nodes[1].Close(step(t)), nodes[2].Close(step(t))))
+	for _, n := range nodes[1:] {
+		_ = n.Close(step(t)) // if the last one leads, it has no majority for its last write
+	}
 	_, err = Start(step(t), config(t, configs[0].DataDir))
 	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()), "without peers it would wait for ever")
 	_, err = Start(step(t), survivor(&server.Recovery{ClusterID: 7}, configs[0].Peers...))
