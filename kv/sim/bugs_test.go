@@ -391,7 +391,8 @@ var storeBugs = []injectedBug{
 		anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}}}, []string{"isolation"}},
 
 	{"transactions read locked values", transactionBugs, faultyStore{client: &faultyClient{pairs: readLocked,
-		anomalies: []string{"aborted read", "fractured read", "circular information flow", "read skew"}}}, []string{"isolation"}},
+		anomalies: []string{"aborted read", "unrepeatable read", "fractured read", "circular information flow", "read skew"}}},
+		[]string{"isolation"}},
 
 	{"a commit is not sent", transactionBugs, faultyStore{client: &faultyClient{commits: true,
 		anomalies: []string{"lost write", "lost update", "stale read"}}}, []string{"isolation"}},
