@@ -40,7 +40,7 @@ import (
 type fault struct {
 	name string
 	kind cluster.Kind
-	// cause returns what a person does who has read the text says in the remedy.
+	// cause brings the problem about, and returns a function that follows the printed remedy.
 	cause func(p *patient) (follow func())
 	says  string
 

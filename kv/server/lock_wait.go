@@ -212,7 +212,7 @@ func (s *Server) lockOrEnqueue(
 		var free int
 		s.lockWaits.with(func(t *lockwait.Table) { free = t.Free(&w.Request, req.Keys, err) })
 		if req.Force && 0 < free && free < len(req.Keys) {
-			// A request that waited until all its keys are free at once could wait for ever.
+			// Lock the free keys now. It is possible that all keys are never free at the same time.
 			req.Keys = req.Keys[:free]
 			locked, batch, err = txn.LockKeys(snap, req)
 		}

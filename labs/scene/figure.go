@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Figure is a list of steps. It may fork: after the common steps come those of one program, and then
-// those of another one.
+// Figure is a list of steps. It may fork: after the common steps come the steps of one program,
+// and then the steps of another program.
 type Figure struct {
 	Title  string
 	Legend []Box

@@ -32,7 +32,7 @@ import (
 // strings by their bytes.
 type Collation int32
 
-// The collations. Those of utf8 have the same order as those of utf8mb4.
+// The collations. Each utf8 collation has the same order as its utf8mb4 counterpart.
 const (
 	Bytewise Collation = -63 // "binary", whose characters are bytes
 

@@ -113,7 +113,7 @@ func pairsOf(s *storetest.Store, keys region.Range) string {
 	}), " ")
 }
 
-// bounds returns the keys between the columns: those of the first regions, and the key of a split.
+// bounds returns the keys between the columns: the first regions' bounds, and the key of a split.
 func (p *storePlayer) bounds() (keys []string) {
 	for i := range number(cmp.Or(p.options["regions"], "1")) - 1 {
 		keys = append(keys, string(rune('b'+i)))
