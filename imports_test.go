@@ -27,7 +27,7 @@ import (
 // that decide. The main programs import everything that they connect.
 var directions = map[string][]string{
 	"raft":          {},
-	"raft/rafttest": {"raft", "doc/style"},
+	"raft/rafttest": {"raft", "kv/sim/simkit"},
 
 	"doc/style":   {},
 	"doc/browser": {},
@@ -82,10 +82,11 @@ var directions = map[string][]string{
 	"kv/txn/lockwait":           {"kv/engine", "kv/txn/mvcc", "kv/txn"},
 	"kv/txn/deadlock":           {"kv/sys/dial", "kv/txn/lockwait", "proto/storepb"},
 	"kv/sim/workload":           {"kv/client", "kv/sim/isolation", "kv/txn/mvcc/memcomparable"},
+	"kv/sim/simkit":             {"doc/style"},
 	"kv/sim/isolation":          {},
 	"kv/txn/scripttest":         {"kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn"},
 	"kv/client/percolator":      {"kv/txn/mvcc", "kv/txn"},
-	"kv/sim/txntest":            {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn/lockwait", "kv/txn", "raft/rafttest"},
+	"kv/sim/txntest":            {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn/lockwait", "kv/txn", "kv/sim/simkit"},
 
 	"kv/coprocessor/table": {"kv/txn/mvcc/memcomparable"},
 	"kv/coprocessor/expr":  {"kv/coprocessor/table", "proto/tipb"},
@@ -97,7 +98,7 @@ var directions = map[string][]string{
 	"kv/raftstore/replica":         {"kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "raft"},
 	"kv/raftstore/store":           {"kv/engine", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "raft"},
 	"kv/sim": {"kv/client/percolator", "kv/client/routing", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot",
-		"kv/raftstore/replica", "kv/raftstore/store", "kv/txn", "kv/sim/isolation", "raft", "raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso"},
+		"kv/raftstore/replica", "kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/simkit", "raft", "raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso"},
 	"kv/raftstore/store/storetest": {"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "raft",
 		"raft/rafttest"},
 	"kv/raftstore/transport": {"kv/sys/dial", "kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb"},
@@ -142,7 +143,7 @@ var directions = map[string][]string{
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.
-var standardOnly = []string{"kv/sys/launcher", "raft", "raft/rafttest", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
+var standardOnly = []string{"kv/sys/launcher", "raft", "raft/rafttest", "kv/sim/simkit", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
 
 //go:embed go.mod
 var goMod []byte

@@ -11,13 +11,13 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
-	"tinykv/raft/rafttest"
 )
 
 // fail ends the run.
 func (c *Cluster) fail(invariant, format string, args ...any) {
-	panic(rafttest.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
+	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
 
 // checkTimePasses detects a store that always has something to do. Turns take no time, so virtual time would stand still.

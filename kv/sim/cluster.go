@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/kv/sim/isolation"
-	"tinykv/raft/rafttest"
+	"tinykv/kv/sim/simkit"
 )
 
 // Cluster is a run in progress.
@@ -19,7 +19,7 @@ type Cluster struct {
 	seed      uint64
 	rnd       *rand.Rand // the random source of the nemesis
 	now       time.Duration
-	queue     rafttest.Queue[event]
+	queue     simkit.Queue[event]
 	network   network
 	processes []*process // by store id, starting with 1 at index 0
 	keyspace  keyspace
@@ -55,7 +55,7 @@ type Cluster struct {
 	counts      Counts
 	hash        uint64
 	events      int
-	coverage    []rafttest.CoveragePoint
+	coverage    []simkit.CoveragePoint
 	eventLog    []string
 	states      map[*replicaState]string // as last logged; nil unless the run is drawn
 	historyPage []byte
@@ -128,7 +128,7 @@ func (c *Cluster) run() Result {
 func (c *Cluster) catch(run func()) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
-			res = c.result(rafttest.Recovered(p))
+			res = c.result(simkit.Recovered(p))
 		}
 	}()
 	defer c.stopTransactors()
@@ -215,7 +215,7 @@ func (c *Cluster) cover(name string) {
 			return
 		}
 	}
-	c.coverage = append(c.coverage, rafttest.CoveragePoint{Name: name, Count: 1})
+	c.coverage = append(c.coverage, simkit.CoveragePoint{Name: name, Count: 1})
 }
 
 // runFaultPhase runs clients and faults until the decision that the faults end.

@@ -16,7 +16,7 @@
 // stores.
 // For each region there is a model (model.go), which applies every entry once. Every replica is compared with it.
 //
-// The seeds, flags, traces and coverage points are those of raft/rafttest:
+// The seeds, flags, traces and coverage points come from package simkit:
 //
 //	res := sim.Run(17, sim.Options{Bias: sim.BiasSnapshots})    // one run
 //	sim.RunSeeds(t, sim.Scenario{...})                          // a test: many runs; a failure prints how to repeat it

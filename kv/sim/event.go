@@ -1,4 +1,4 @@
-// Events: everything that will happen, ordered by virtual time (rafttest.Queue).
+// Events: everything that will happen, ordered by virtual time (simkit.Queue).
 
 package sim
 

@@ -17,7 +17,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
-	"tinykv/raft/rafttest"
+	"tinykv/kv/sim/simkit"
 )
 
 // faultyStore wraps a correct store and changes its events, effects or clock.
@@ -184,7 +184,7 @@ func (b *injectedBug) cluster(seed uint64) *Cluster {
 }
 
 func brokenInvariant(res Result) string {
-	var f rafttest.Failure
+	var f simkit.Failure
 	errors.As(res.Err, &f)
 	return f.Invariant
 }

@@ -8,8 +8,8 @@ import (
 
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
-	"tinykv/raft/rafttest"
 )
 
 // Options configure a run. The zero value of each is a good default; everything else depends on the seed.
@@ -77,17 +77,17 @@ const (
 // Result describes a run.
 type Result struct {
 	Seed        uint64
-	Err         error  // nil, or a rafttest.Failure that names the broken invariant (doc.go)
+	Err         error  // nil, or a simkit.Failure that names the broken invariant (doc.go)
 	Hash        uint64 // a hash of all events
 	Events      int
 	Now         time.Duration // the virtual time at the end
 	Counts      Counts
-	Coverage    []rafttest.CoveragePoint // in the order of their first occurrence
-	Causes      []string                 // if Options.LogEvents and Record: the faults and calls, each a time and a sentence
-	EventLog    []string                 // if Options.LogEvents
-	Decisions   []Decision               // if Options.Record
-	State       string                   // a description of every store, if Err is not nil
-	HistoryPage []byte                   // an HTML page with the history that is not linearizable, if Options.Record
+	Coverage    []simkit.CoveragePoint // in the order of their first occurrence
+	Causes      []string               // if Options.LogEvents and Record: the faults and calls, each a time and a sentence
+	EventLog    []string               // if Options.LogEvents
+	Decisions   []Decision             // if Options.Record
+	State       string                 // a description of every store, if Err is not nil
+	HistoryPage []byte                 // an HTML page with the history that is not linearizable, if Options.Record
 }
 
 // Counts are totals of all stores.

@@ -5,6 +5,7 @@ package sim
 import (
 	"slices"
 
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft/rafttest"
 )
 
@@ -34,10 +35,10 @@ const (
 )
 
 // shrink shrinks the trace of a failure. The result may have another seed.
-func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) rafttest.Shrunk {
+func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) simkit.Shrunk {
 	s, list := &shrinker{cluster: cluster, stop: stop, seed: trace.Seed}, trace.Decisions
-	s.invariant = rafttest.Invariant(s.replay(s.seed, list).Err)
-	search := rafttest.Shrinker[Decision]{Fails: s.fails, Stop: stop, Groups: []func(Decision) bool{
+	s.invariant = simkit.Invariant(s.replay(s.seed, list).Err)
+	search := simkit.Shrinker[Decision]{Fails: s.fails, Stop: stop, Groups: []func(Decision) bool{
 		func(d Decision) bool { return d.Verb != VerbLiveness && (d.Verb != VerbStart || d.At > 0) },
 		func(d Decision) bool { return isCause(d) && !isClientCall(d) },
 		isClientCall,
@@ -51,7 +52,7 @@ func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) 
 	c.opts.LogEvents, c.recording, c.states = true, true, map[*replicaState]string{}
 	res := c.replay(list).Result
 	res.Decisions = list
-	shrunk := rafttest.Shrunk{Outcome: outcome(res), Before: countCauses(trace.Decisions)}
+	shrunk := simkit.Shrunk{Outcome: outcome(res), Before: countCauses(trace.Decisions)}
 	shrunk.Decisions = len(list)
 	return shrunk
 }
@@ -62,7 +63,7 @@ func (s *shrinker) replay(seed uint64, list []Decision) Result {
 	return c.replay(list).Result
 }
 
-// fails implements rafttest.Shrinker.Fails. The list that it returns is never longer, so the search always continues with it.
+// fails implements simkit.Shrinker.Fails. The list that it returns is never longer, so the search always continues with it.
 func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
 	for seed, tried := s.seed, 0; tried <= s.otherSeeds && !s.stop(); tried++ {
 		if used, ok := s.failsWith(seed, list); ok {
@@ -78,11 +79,11 @@ func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
 func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	res := s.replay(seed, list)
 	switch {
-	case rafttest.Invariant(res.Err) != s.invariant:
+	case simkit.Invariant(res.Err) != s.invariant:
 		return nil, false
 	case slices.Contains([]string{"liveness", "converge", "locks"}, s.invariant):
 		return list, true
-	case len(res.Decisions) < len(list) && rafttest.Invariant(s.replay(seed, res.Decisions).Err) == s.invariant:
+	case len(res.Decisions) < len(list) && simkit.Invariant(s.replay(seed, res.Decisions).Err) == s.invariant:
 		return res.Decisions, true
 	}
 	// After the end of a trace, clients make new calls to check liveness. These must not take the place of calls that were removed.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/doc/browser"
+	"tinykv/kv/sim/simkit"
 	"tinykv/labs/study/request"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
@@ -34,7 +35,7 @@ func TestBrowserDrawsAPut(t *testing.T) {
 
 func TestBrowserDrawsEveryRole(t *testing.T) {
 	b := browser.Start(t)
-	var page rafttest.Timeline
+	var page simkit.Timeline
 	for _, role := range []raft.StateType{raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader} {
 		page.EventLog = append(page.EventLog, "1.0 n1 "+rafttest.FormatState(role.String(), 1, 0, 1, 0, nil))
 	}

@@ -11,8 +11,8 @@ import (
 
 	"tinykv/kv/raftstore/transport"
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/simkit"
 	"tinykv/labs/study/request"
-	"tinykv/raft/rafttest"
 )
 
 // Metric is the name of a figure, with its unit.
@@ -97,7 +97,7 @@ func (e *Experiment) draw(r *request.Request) error {
 	if err != nil {
 		return err
 	}
-	page := rafttest.Timeline{Title: title, Unit: "ms", EventLog: m.EventLog,
+	page := simkit.Timeline{Title: title, Unit: "ms", EventLog: m.EventLog,
 		Summary: fmt.Sprintf("A round trip takes %v and a sync %v. The client waits for %v.", w.RoundTrip, w.Sync, m.Latencies[0])}
 	return os.WriteFile(r.HTML, page.HTML(), 0o644)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 )
 
@@ -59,16 +60,10 @@ type Result struct {
 	Events    int
 	Acks      int
 	Reads     int
-	Coverage  []CoveragePoint // in the order of their first occurrence
-	EventLog  []string        // the events as text, if Options.Trace
-	Decisions []Decision      // if Options.Record
-	State     string          // the state of every node, if Err is not nil
-}
-
-// CoveragePoint counts how often something of interest happened in a run.
-type CoveragePoint struct {
-	Name  string
-	Count int
+	Coverage  []simkit.CoveragePoint // in the order of their first occurrence
+	EventLog  []string               // the events as text, if Options.Trace
+	Decisions []Decision             // if Options.Record
+	State     string                 // the state of every node, if Err is not nil
 }
 
 // Cluster is a running simulation.
@@ -95,7 +90,7 @@ type Cluster struct {
 
 	hash     uint64
 	events   int
-	coverage []CoveragePoint
+	coverage []simkit.CoveragePoint
 	eventLog []string
 	nextID   uint64
 }
@@ -128,7 +123,7 @@ func Run(seed uint64, opts Options) (res Result) {
 func (c *Cluster) guard(run func()) (res Result) {
 	defer func() {
 		if p := recover(); p != nil {
-			res = c.result(Recovered(p))
+			res = c.result(simkit.Recovered(p))
 		}
 	}()
 	run()
@@ -182,7 +177,7 @@ func (c *Cluster) cover(what string) {
 			return
 		}
 	}
-	c.coverage = append(c.coverage, CoveragePoint{Name: what, Count: 1})
+	c.coverage = append(c.coverage, simkit.CoveragePoint{Name: what, Count: 1})
 }
 
 // logNode appends an event of a node to the event log.

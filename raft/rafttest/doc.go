@@ -32,7 +32,7 @@
 // it handles that message. A trace is this list as text (trace.go), which you can shorten and edit. It also replays on
 // changed code, as far as its decisions still apply. When a seed fails, RunSeeds writes the trace to a file.
 //
-// A replay that fails shrinks the trace (shrink.go) and draws the result as a page (timeline.go).
+// A replay that fails shrinks the trace (shrink.go) and draws the result as a page (package simkit).
 //
 // Scripts (script.go) are short tests in the protocol's notation, with the expected output next to the commands.
 package rafttest

@@ -1,6 +1,9 @@
 package rafttest
 
-import "tinykv/raft"
+import (
+	"tinykv/kv/sim/simkit"
+	"tinykv/raft"
+)
 
 // The events of a simulation. Time is in microseconds.
 
@@ -28,7 +31,7 @@ type event struct {
 	msg         *raft.Message
 }
 
-type queue struct{ Queue[event] }
+type queue struct{ simkit.Queue[event] }
 
 func (q *queue) push(e event) { q.Push(e.at, e) }
 

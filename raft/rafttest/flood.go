@@ -3,6 +3,7 @@ package rafttest
 import (
 	"fmt"
 
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 )
 
@@ -48,7 +49,7 @@ func (f *Flood) Count(tick int64, region uint64, m *raft.Message) (exceeded bool
 }
 
 // Failure returns the failure of a run in which this message has exceeded the budget.
-func (f *Flood) Failure(message string) Failure {
+func (f *Flood) Failure(message string) simkit.Failure {
 	text := fmt.Sprintf("this message is sent more than %d times in %d ticks: %s", floodLimit, floodTicks, message)
-	return Failure{Invariant: "flood", Text: text}
+	return simkit.Failure{Invariant: "flood", Text: text}
 }

@@ -188,6 +188,11 @@ func (n *node) logState() {
 	}
 }
 
+// FormatState returns the event with the state of a node. The page draws the log, and marks the entries up to committed.
+func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
+	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
+}
+
 // formatLog returns the terms of a log on disk in short form: "from 12: t3*10 t4*2" means ten entries of term 3, then
 // two of term 4.
 func formatLog(s raft.Storage) string {

@@ -2,9 +2,11 @@ package rafttest
 
 import (
 	"testing"
+
+	"tinykv/kv/sim/simkit"
 )
 
-// Scenario is a kind of cluster for which a test runs seeds. See Simulation for the fields.
+// Scenario is a kind of cluster for which a test runs seeds. See simkit.Simulation for the fields.
 type Scenario struct {
 	Options
 	Name      string            // distinguishes several scenarios of one test; may be empty
@@ -14,23 +16,23 @@ type Scenario struct {
 }
 
 // RunSeeds runs the seeds of a scenario and fails the test at the first one that violates an invariant. See
-// RunSimulation.
+// simkit.RunSimulation.
 func RunSeeds(t testing.TB, w Scenario) {
 	t.Helper()
-	RunSimulation(t, Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
+	simkit.RunSimulation(t, simkit.Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
 		Run: w.run, Replay: w.replay, Shrink: w.shrink})
 }
 
-func (w *Scenario) run(seed uint64, withLog bool) Outcome {
+func (w *Scenario) run(seed uint64, withLog bool) simkit.Outcome {
 	opts := w.Options
 	opts.Trace, opts.Record = withLog, withLog
 	return newOutcome(Run(seed, opts))
 }
 
-func (w *Scenario) replay(text string) (Outcome, error) {
+func (w *Scenario) replay(text string) (simkit.Outcome, error) {
 	trace, err := ParseTrace(text)
 	if err != nil {
-		return Outcome{}, err
+		return simkit.Outcome{}, err
 	}
 	opts := w.Options
 	opts.Trace = true
@@ -40,8 +42,8 @@ func (w *Scenario) replay(text string) (Outcome, error) {
 	return out, nil
 }
 
-func newOutcome(res Result) Outcome {
-	return Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
+func newOutcome(res Result) simkit.Outcome {
+	return simkit.Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
 		Causes: causes(res.Decisions), State: res.State, Trace: func(test, scenario string) string {
 			trace := Trace{Test: test, Scenario: scenario, Decisions: res.Decisions}
 			if res.Err != nil {

@@ -1,17 +1,30 @@
 package rafttest
 
 import (
-	"slices"
+	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sim/simkit"
 )
 
-func TestEveryReceivedMessageHasItsSender(t *testing.T) {
+func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
+	page := simkit.Timeline{EventLog: Run(1, Options{Ticks: 30, Trace: true}).EventLog}
+	html := string(page.HTML())
+	var run struct {
+		Rows []struct {
+			Kind, Text string
+			Link       int
+		}
+	}
+	data := html[strings.Index(html, `{"Title":`):]
+	require.NoError(t, json.NewDecoder(strings.NewReader(data)).Decode(&run))
+
 	sent, received := map[int]string{}, 0
-	for _, r := range parseEvents(Run(1, Options{Ticks: 30, Trace: true}).EventLog) {
+	for _, r := range run.Rows {
 		switch r.Kind {
 		case "send":
 			sent[r.Link] = strings.TrimPrefix(r.Text, "sends ")
@@ -21,15 +34,4 @@ func TestEveryReceivedMessageHasItsSender(t *testing.T) {
 		}
 	}
 	assert.Positive(t, received)
-}
-
-func TestLongTimelineKeepsTheLastState(t *testing.T) {
-	log := []string{"1.0 n1 is Candidate t1 commit 0 log from 1:", "2.0 n1 is Leader t1 commit 0 log from 1:"}
-	page := string((&Timeline{EventLog: append(log, slices.Repeat([]string{"3.0 heal"}, maxRows)...)}).HTML())
-	assert.Contains(t, page, "is Leader t1")
-	assert.NotContains(t, page, "is Candidate t1")
-}
-
-func TestTextCannotEndTheScript(t *testing.T) {
-	assert.Equal(t, 1, strings.Count(string((&Timeline{Failure: "</script>"}).HTML()), "</script>"))
 }

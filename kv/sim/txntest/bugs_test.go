@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sim/simkit"
 	"tinykv/kv/txn"
-	"tinykv/raft/rafttest"
 )
 
 // withoutHistory hides all write records.
@@ -201,7 +201,7 @@ func TestBugsAreFound(t *testing.T) {
 			bug.apply(&commands)
 			for seed := range uint64(300) {
 				if err := Run(seed, Options{Commands: commands}).Err; err != nil {
-					var failure rafttest.Failure
+					var failure simkit.Failure
 					require.ErrorAs(t, err, &failure)
 					assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
 					assertStoryHasTheTransactions(t, Run(seed, Options{Commands: commands, LogEvents: true}))
@@ -213,7 +213,7 @@ func TestBugsAreFound(t *testing.T) {
 	}
 }
 
-func assertStoryHasTheTransactions(t *testing.T, out rafttest.Outcome) {
+func assertStoryHasTheTransactions(t *testing.T, out simkit.Outcome) {
 	for _, m := range regexp.MustCompile(`transaction ([\d+]+)`).FindAllStringSubmatch(out.Err.Error(), -1) {
 		assert.Contains(t, strings.Join(out.Story, "\n"), " "+m[1], out.Err)
 	}

@@ -12,9 +12,9 @@ import (
 	"slices"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sim/simkit"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
-	"tinykv/raft/rafttest"
 )
 
 // history is what the clients have seen, and what the store has committed.
@@ -82,7 +82,7 @@ func (t *transaction) writeOf(key []byte) write {
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {
 		text := fmt.Sprintf(format, values...)
-		h.err, h.named = rafttest.Failure{Invariant: invariant, Text: readable(text)}, timestamps.FindAllString(text, -1)
+		h.err, h.named = simkit.Failure{Invariant: invariant, Text: readable(text)}, timestamps.FindAllString(text, -1)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
-	"tinykv/raft/rafttest"
+	"tinykv/kv/sim/simkit"
 )
 
 // Options of a run. Zero fields have defaults.
@@ -71,7 +71,7 @@ type event struct {
 }
 
 // Run runs one seed and checks all invariants. The same seed and options give the same run.
-func Run(seed uint64, options Options) rafttest.Outcome {
+func Run(seed uint64, options Options) simkit.Outcome {
 	options.Clients, options.Keys, options.Steps = cmp.Or(options.Clients, 4), cmp.Or(options.Keys, 4), cmp.Or(options.Steps, 1000)
 	random := rand.New(rand.NewPCG(seed, 0))
 	e, err := mem.Open(mem.NewDisk(random, mem.Options{}))
@@ -177,10 +177,10 @@ func (s *simulation) finish() {
 	}
 }
 
-func (s *simulation) outcome(seed uint64) rafttest.Outcome {
+func (s *simulation) outcome(seed uint64) simkit.Outcome {
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(strings.Join(s.log, "\n")))
-	outcome := rafttest.Outcome{Seed: seed, Err: s.history.err, Hash: hash.Sum64(), Events: len(s.log)}
+	outcome := simkit.Outcome{Seed: seed, Err: s.history.err, Hash: hash.Sum64(), Events: len(s.log)}
 	if s.LogEvents {
 		for _, line := range s.log {
 			outcome.EventLog = append(outcome.EventLog, readable(line))
@@ -188,7 +188,7 @@ func (s *simulation) outcome(seed uint64) rafttest.Outcome {
 		outcome.Story = s.story()
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
-		outcome.Coverage = append(outcome.Coverage, rafttest.CoveragePoint{Name: name, Count: s.coverage[name]})
+		outcome.Coverage = append(outcome.Coverage, simkit.CoveragePoint{Name: name, Count: s.coverage[name]})
 	}
 	outcome.Trace = func(test, scenario string) string {
 		return fmt.Sprintf("# trace of txntest, version 1\n# test: %s\n# scenario: %s\nseed %d\n%s\n",

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tinykv/raft/rafttest"
+	"tinykv/kv/sim/simkit"
 )
 
 // Scenario describes the simulations of a test.
@@ -20,23 +20,23 @@ type Scenario struct {
 	Rules     map[string]string // by invariant (doc.go): the first line of a failure
 }
 
-// RunSeeds runs seeds in a scenario, and ends the test at the first that breaks an invariant. The flags of rafttest apply.
+// RunSeeds runs seeds in a scenario, and ends the test at the first that breaks an invariant. The flags of simkit apply.
 func RunSeeds(t testing.TB, s Scenario) {
 	t.Helper()
-	run := func(seed uint64, withLog bool) rafttest.Outcome {
+	run := func(seed uint64, withLog bool) simkit.Outcome {
 		options := s.Options
 		options.LogEvents = withLog
 		return Run(seed, options)
 	}
-	replay := func(trace string) (rafttest.Outcome, error) { // the trace is for people: only its seed counts
+	replay := func(trace string) (simkit.Outcome, error) { // the trace is for people: only its seed counts
 		for line := range strings.Lines(trace) {
 			var seed uint64
 			if _, err := fmt.Sscanf(line, "seed %d", &seed); err == nil {
 				return run(seed, true), nil
 			}
 		}
-		return rafttest.Outcome{}, errors.New("the trace has no line with a seed")
+		return simkit.Outcome{}, errors.New("the trace has no line with a seed")
 	}
-	rafttest.RunSimulation(t, rafttest.Simulation{Scenario: s.Name, Seeds: s.Seeds, MustCover: s.MustCover, Rules: s.Rules,
+	simkit.RunSimulation(t, simkit.Simulation{Scenario: s.Name, Seeds: s.Seeds, MustCover: s.MustCover, Rules: s.Rules,
 		Unit: "milliseconds", Run: run, Replay: replay})
 }

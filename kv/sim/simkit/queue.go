@@ -1,4 +1,4 @@
-package rafttest
+package simkit
 
 // Virtual time: a queue of events, ordered by time. Events at the same time keep the order in which they were queued.
 

@@ -1,4 +1,4 @@
-package rafttest_test
+package simkit_test
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tinykv/raft/rafttest"
+	"tinykv/kv/sim/simkit"
 )
 
 // complaints is a test that keeps its errors.
@@ -22,9 +22,9 @@ func (c *complaints) Errorf(format string, args ...any) {
 func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
 	for _, c := range []struct{ reachedBy, runs, errors int }{{3, 10, 0}, {23, 23, 0}, {51, 50, 1}} {
 		test, runs := &complaints{TB: t}, 0
-		rafttest.RunSimulation(test, rafttest.Simulation{Seeds: 10, MustCover: []string{"rare"}, Run: func(uint64, bool) (out rafttest.Outcome) {
+		simkit.RunSimulation(test, simkit.Simulation{Seeds: 10, MustCover: []string{"rare"}, Run: func(uint64, bool) (out simkit.Outcome) {
 			if runs++; runs == c.reachedBy {
-				out.Coverage = []rafttest.CoveragePoint{{Name: "rare", Count: 1}}
+				out.Coverage = []simkit.CoveragePoint{{Name: "rare", Count: 1}}
 			}
 			return out
 		}})

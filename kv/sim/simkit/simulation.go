@@ -1,4 +1,4 @@
-package rafttest
+package simkit
 
 import (
 	"flag"
@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,12 @@ type Outcome struct {
 	Attachments []Attachment                       // further files about the failure
 
 	Decisions, Skipped int // in a replay: the number of decisions, and how many of them no longer apply
+}
+
+// CoveragePoint counts how often something of interest happened in a run.
+type CoveragePoint struct {
+	Name  string
+	Count int
 }
 
 // Attachment is a file that is saved next to the trace of a failure.
@@ -124,7 +131,7 @@ func (s *Simulation) defaultSeeds() uint64 {
 // flags returns the first seed and the number of seeds.
 func (s *Simulation) flags() (first, count uint64) {
 	first, count = 1, s.defaultSeeds()
-	seed, seeds := number(flagValue("seed")), number(flagValue("seeds"))
+	seed, seeds := flagNumber("seed"), flagNumber("seeds")
 	if seed != 0 {
 		first, count = seed, 1
 	}
@@ -294,3 +301,8 @@ func init() {
 }
 
 func flagValue(name string) string { return flag.Lookup(name).Value.String() }
+
+func flagNumber(name string) uint64 {
+	n, _ := strconv.ParseUint(flagValue(name), 10, 64) // the flag has parsed it
+	return n
+}

@@ -1,9 +1,8 @@
-package rafttest
+package simkit
 
 import (
 	_ "embed"
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,11 +59,6 @@ func (t *Timeline) HTML() []byte {
 		Omitted int
 	}{t, append(states, rows[omitted:]...), omitted - len(states)})
 	return []byte(strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data)).Replace(timelinePage))
-}
-
-// FormatState returns the event with the state of a node. The page draws the log, and marks the entries up to committed.
-func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
-	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
 }
 
 var (

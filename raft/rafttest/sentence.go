@@ -1,0 +1,54 @@
+package rafttest
+
+import "fmt"
+
+// Decisions as sentences, for reports and pages.
+
+// causes returns the faults and client calls among the decisions: each a time and a sentence.
+func causes(list []Decision) (lines []string) {
+	for _, d := range list {
+		if isCause(d) {
+			lines = append(lines, fmt.Sprintf("%.2f %s", float64(d.At)/tickMicros, d.sentence()))
+		}
+	}
+	return lines
+}
+
+// sentence returns what a fault or a client's call does.
+func (d *Decision) sentence() string {
+	node := fmt.Sprint("node ", d.Node)
+	if d.Verb == VerbDeliver {
+		node = fmt.Sprint("node ", d.To)
+	}
+	if d.Crash != nil {
+		during, torn := "", ""
+		if d.Verb != VerbCrash {
+			during = fmt.Sprintf(" in the middle of %q", d.head())
+		}
+		if d.Crash.Torn {
+			torn = ", and a part of the next"
+		}
+		return fmt.Sprintf("%s is killed%s; its disk keeps %d unsynced writes%s", node, during, d.Crash.Keep, torn)
+	}
+	switch d.Verb {
+	case VerbDrop:
+		return fmt.Sprintf("the network loses a message %v from %s to node %d", d.Type, node, d.To)
+	case VerbDuplicate:
+		return fmt.Sprintf("the network duplicates a message %v from %s to node %d", d.Type, node, d.To)
+	case VerbCut:
+		return fmt.Sprintf("the network cuts the link from %s to node %d", node, d.To)
+	case VerbPropose:
+		return fmt.Sprintf("a client proposes %d commands at %s", d.Count, node)
+	case VerbRead:
+		return "a client reads at " + node
+	case VerbTransfer:
+		return fmt.Sprintf("an operator asks %s to hand leadership to node %d", node, d.To)
+	case VerbChange:
+		return fmt.Sprintf("an operator asks %s for the membership change %s", node, formatSigns(d.Change))
+	case VerbFlush:
+		return fmt.Sprintf("%s compacts its log, and keeps %d entries", node, d.Count)
+	case VerbUnreachable:
+		return fmt.Sprintf("%s learns that node %d is unreachable", node, d.To)
+	}
+	return d.String()
+}
